@@ -25,7 +25,7 @@ const PARTS: [&str; 2] = ["the Raft log in ", "the snapshot "];
 
 /// The words with which they say that `--node-id` or `--log-engine` does not fit the folder.
 pub const OTHER_HUB: &str = "this is the folder of";
-const OTHER_ENGINE: &str = "configure that engine";
+pub const OTHER_ENGINE: &str = "configure that engine";
 
 /// The addresses of the group's hubs, as the data folder last noted them. That file stays readable when the log is damaged.
 pub fn noted_hubs(data_dir: &Path) -> Option<String> {
@@ -66,9 +66,7 @@ pub fn fit(config: &HubConfig, error: HubError) -> HubError {
 
         let remedy = remedy(is_alone(config));
         match text.contains(REPLACE) {
-            true if is_alone(config) && text.contains(OTHER_ENGINE) => {
-                Some(format!("{} with --log-engine", cause(&text)))
-            }
+            true if text.contains(OTHER_ENGINE) => Some(format!("{} with --log-engine", cause(&text))),
             true if is_alone(config) => Some(format!("{}. To repair that, {remedy}", cause(&text))),
             false if may_be_damage => {
                 Some(format!("{text}. If that is not the cause, a file is damaged: {remedy}"))

@@ -31,7 +31,10 @@ use loop_net::{
 };
 use metrics_exporter_prometheus::PrometheusBuilder;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-use tokio::runtime::{Builder, Runtime};
+use tokio::{
+    runtime::{Builder, Runtime},
+    signal::unix::{SignalKind, signal},
+};
 use tokio_util::sync::CancellationToken;
 
 /// As fast here as mimalloc, which keeps what was freed while the hub is idle. Its settings are in `malloc_conf.c`.
@@ -145,6 +148,9 @@ fn try_main() -> anyhow::Result<ExitCode> {
     }
     let Cli { config: file, classic_config, id, log_format, options, print_config, check, command } =
         settings::parse(Options::KEPT_EMPTY);
+    if command.is_none() {
+        ignore_reload_signals().context("cannot listen to signals")?;
+    }
     if let Some(Command::ManPages { dir }) = &command {
         clap_mangen::generate_to(Cli::command(), dir).with_context(|| dir.display().to_string())?;
         return Ok(ExitCode::SUCCESS);
@@ -355,6 +361,15 @@ fn raise_open_files() -> u64 {
     // If it cannot be raised, the present limit stands.
     let _unchanged = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum });
     getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX)
+}
+
+/// Keeps the signals for reloading from ending the process before [`StopSignals`] listens. Tokio's handlers outlast their runtime.
+fn ignore_reload_signals() -> io::Result<()> {
+    let runtime = Builder::new_current_thread().enable_io().build()?;
+    let _entered = runtime.enter();
+    [SignalKind::hangup(), SignalKind::user_defined1(), SignalKind::user_defined2()]
+        .into_iter()
+        .try_for_each(|kind| signal(kind).map(drop))
 }
 
 /// The first signal takes the hub down gracefully, the second one at once.

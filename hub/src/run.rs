@@ -137,7 +137,7 @@ async fn live(
     }
     hub_down.cancel();
     drain(&mut servers, drain_within).await;
-    hub.device_papers.store().await;
+    hub.device_papers.store_at_stop().await;
     if let Some(projection) = &hub.projection {
         projection.ended(DRAIN_WITHIN).await;
     }

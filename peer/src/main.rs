@@ -30,6 +30,7 @@ use loop_peer::{
     io::Io,
     said::ENDED,
 };
+use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 
 use cli::{Cli, Command};
@@ -58,6 +59,9 @@ fn main() -> ExitCode {
 fn start(mut cli: Cli) -> anyhow::Result<ExitCode> {
     if cli.check && !cli.print_config {
         cli.command.get_or_insert(Command::Doctor { json: false });
+    }
+    if cli.command.is_none() {
+        ignore_reload_signals().context("cannot listen to signals")?;
     }
     if let Some(Command::ManPages { dir }) = &cli.command {
         clap_mangen::generate_to(Cli::command(), dir).with_context(|| dir.display().to_string())?;
@@ -164,6 +168,15 @@ async fn serve(settings: Settings) -> anyhow::Result<ExitCode> {
     tokio::spawn(systemd::tell());
     settings.serve(&Io::real, &shutdown).await?;
     Ok(ExitCode::SUCCESS)
+}
+
+/// Keeps the signals for reloading from ending the process before [`StopSignals`] listens. Tokio's handlers outlast their runtime.
+fn ignore_reload_signals() -> io::Result<()> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build()?;
+    let _entered = runtime.enter();
+    [SignalKind::hangup(), SignalKind::user_defined1(), SignalKind::user_defined2()]
+        .into_iter()
+        .try_for_each(|kind| signal(kind).map(drop))
 }
 
 /// The first signal asks the peer to stop; a second one, or too long a stop, ends the process.

@@ -8,7 +8,7 @@ use loop_proto::{
     v1::{self, DeviceAction},
 };
 
-use super::{device_args::DeviceCommand, environment::Run, view::DevicesView};
+use super::{device_args::DeviceCommand, environment::Run, peer_downloads, view::DevicesView};
 
 impl<I: Read, O: Write, E: Write> Run<I, O, E> {
     pub(super) async fn device(&mut self, command: &DeviceCommand) -> Result<(), AdminError> {
@@ -25,6 +25,10 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
         let valid_ms = if let DeviceCommand::Invite { expires, .. } = command { millis(*expires) } else { 0 };
         let reply =
             self.admin.devices(v1::DevicesRequest { action: action.into(), subject, valid_ms }).await?;
-        self.print(&DevicesView::new(action, reply))
+        let has_downloads = match action {
+            DeviceAction::Invite => peer_downloads::offers_device(&self.admin).await,
+            _ => None,
+        };
+        self.print(&DevicesView::new(action, reply).with_downloads(has_downloads))
     }
 }

@@ -57,6 +57,22 @@ pub async fn publish(admin: &Admin, named: &[PathBuf], watched: bool) -> Result<
     })
 }
 
+/// Whether the devices' invitation page offers a download. Returns `None` if the hubs' answers leave that open.
+pub async fn offers_device(admin: &Admin) -> Option<bool> {
+    let files = admin.content(FOLDER).await.ok()?;
+    let published: Vec<PeerDownload> =
+        files.into_iter().filter_map(|info| PeerDownload::published_at(&info.entry?.path)).collect();
+    if published.iter().any(PeerDownload::has_device) {
+        return Some(true);
+    }
+    if published.iter().any(PeerDownload::has_peer) {
+        return None;
+    }
+
+    // A download that nobody has published is from the hub's package, which brings both programs.
+    Some(admin.overview().await.ok()??.has_downloads)
+}
+
 fn choose(named: &[PathBuf]) -> Result<Choice, AdminError> {
     let mut choice = Choice::default();
     for path in named {

@@ -16,7 +16,7 @@ use loop_raft_store::{
     raft_types::Entry,
 };
 
-use crate::advice::cause;
+use crate::advice::{OTHER_ENGINE, cause};
 
 /// The first argument that makes `loop-hub` this process.
 pub const ARGUMENT: &str = "read-log-copy";
@@ -61,6 +61,7 @@ pub fn read(program: &Path, engine: Engine, dir: &Path, copy: &Path) -> Result<(
     let damage = match ended.status.code().and_then(|code| u8::try_from(code).ok()) {
         Some(0) => None,
         Some(DAMAGED) => Some(said),
+        Some(FAILED) if said.contains(OTHER_ENGINE) => bail!("{said} with --log-engine"),
         Some(FAILED) => bail!("cannot read the log: {said}"),
         _ => Some(format!("the Raft log in {} is corrupt: its engine crashes on it", dir.display())),
     };

@@ -22,6 +22,19 @@ const FILE: &str = "device-papers.json";
 const PAUSE: Duration = Duration::from_millis(250);
 const BYTES_PER_MS: u64 = 100;
 
+/// The papers as the file has them.
+struct List {
+    bytes: Vec<u8>,
+    hash: [u8; 32],
+}
+
+impl List {
+    fn of(door: &Door) -> Self {
+        let bytes = door.papers_to_store();
+        Self { hash: Sha256::digest(&bytes).into(), bytes }
+    }
+}
+
 /// The file, and the directories whose papers it has.
 pub struct DevicePapers {
     door: Door,
@@ -39,7 +52,7 @@ impl DevicePapers {
             tracing::warn!(%error, "{FILE} cannot be read: the papers of offline devices are listed again when these connect");
         }
 
-        let stored = Mutex::new(Sha256::digest(door.papers_to_store()).into());
+        let stored = Mutex::new(List::of(&door).hash);
         let papers = Arc::new(Self { door, path, stored });
         tokio::spawn(papers.clone().follow(shutdown));
         papers
@@ -47,17 +60,25 @@ impl DevicePapers {
 
     async fn follow(self: Arc<Self>, shutdown: CancellationToken) {
         while shutdown.run_until_cancelled(self.door.changed()).await.is_some() {
-            let size = self.store().await;
+            let size = {
+                let mut stored = self.stored.lock().await;
+                let door = self.door.clone();
+                let Ok(list) = spawn_blocking(move || List::of(&door)).await else { return };
+                self.write(list, &mut stored).await
+            };
             shutdown.run_until_cancelled(sleep(PAUSE + Duration::from_millis(size / BYTES_PER_MS))).await;
         }
     }
 
-    /// Writes the list if it has changed, and returns its size.
-    pub async fn store(&self) -> u64 {
+    /// Stores the last changes of a hub that stops. It encodes them on the caller's thread, which serves nobody any more.
+    pub async fn store_at_stop(&self) {
         let mut stored = self.stored.lock().await;
-        let bytes = self.door.papers_to_store();
+        self.write(List::of(&self.door), &mut stored).await;
+    }
+
+    /// Writes the list if it has changed, and returns its size.
+    async fn write(&self, List { bytes, hash }: List, stored: &mut [u8; 32]) -> u64 {
         let size = bytes.len() as u64;
-        let hash: [u8; 32] = Sha256::digest(&bytes).into();
         if *stored != hash {
             let path = self.path.clone();
             let written = spawn_blocking(move || private_file::replace(&path, &bytes)).await;

@@ -34,7 +34,9 @@ export default async (person) => {
   await sees('you do not get its key');
   assert.equal(await page.getByText('private messages too').isVisible(), false);
 
-  await page.goto(links.good);
+  // A mail program has put a slash before the code.
+  await page.goto(links.good.replace('#', '/#'));
+  assert.equal(page.url(), links.good);
   await sees('private messages too');
   await sees('<i>dee</i>');
   await page.getByLabel('Debian, Ubuntu').check();

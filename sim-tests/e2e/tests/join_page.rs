@@ -44,6 +44,8 @@ async fn a_link_leads_to_downloads_and_admits_one_peer() -> Result<()> {
     let hub = Installation::standalone().await?;
     let link = invite(&hub, "--owner ann").await?;
     assert!(link.starts_with(&format!("{}/join#127.0.0.1:", hub.url)), "{link}");
+    let said = hub.hubctl("device invite Fay").await?;
+    assert!(said.out.contains("no download of loop-device"), "{said:?}");
 
     // The image is published in pieces, and stays when a package is replaced.
     let folder = tempfile::tempdir()?;
@@ -53,6 +55,8 @@ async fn a_link_leads_to_downloads_and_admits_one_peer() -> Result<()> {
     fs::write(at("loop-device_1_amd64.deb"), "not for volunteers")?;
     hub.done(&format!("invite publish {}", folder.path().display())).await?;
     assert_eq!(offered(&hub, &link, folder.path()).await?, ["loop-peer-small.ova", "loop-peer_1_arm64.deb"]);
+    let said = hub.hubctl("device invite Gil").await?;
+    assert!(said.code == Some(0) && !said.out.contains("download"), "{said:?}");
     fs::write(at("loop-peer_2_arm64.deb"), "new")?;
     hub.done(&format!("invite publish {}", at("loop-peer_2_arm64.deb").display())).await?;
     assert_eq!(offered(&hub, &link, folder.path()).await?, ["loop-peer-small.ova", "loop-peer_2_arm64.deb"]);

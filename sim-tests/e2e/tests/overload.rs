@@ -1,11 +1,16 @@
 //! A hub tells its operator of the visitors that it turns away, and no program dies of the signals that make other services reload.
 
+use std::{fs::File, io::Write, process::Command};
+
 use anyhow::{Context, Result};
 use loop_sim_tests::{
     expect::{ensure, eventually},
     installation::{Installation, PATIENCE},
 };
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::{
+    fs::{Mode, OFlags, open},
+    process::{Pid, Signal, kill_process},
+};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::TcpStream,
@@ -76,6 +81,26 @@ async fn hubs_and_peers_outlive_the_signals_for_reloading_and_stop_on_sigterm() 
         kill_process(pid, Signal::TERM)?;
         logs(program, "stopping").await;
         program.ended().await?;
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn hubs_and_peers_outlive_sighup_while_they_read_their_settings() -> Result<()> {
+    for mut program in [Installation::hub()?, Installation::peer()?] {
+        // A named pipe holds the program at that step, and opens for writing only once the program reads it.
+        let pipe = program.data_dir().with_file_name("settings.toml");
+        assert!(Command::new("mkfifo").arg(&pipe).status()?.success());
+        program.start(&format!("--config {}", pipe.display()))?;
+        let writer = eventually("it reads its settings", PATIENCE, || async {
+            anyhow::Ok(open(&pipe, OFlags::WRONLY | OFlags::NONBLOCK | OFlags::CLOEXEC, Mode::empty())?)
+        })
+        .await;
+
+        let pid = program.pid().and_then(|id| Pid::from_raw(id as i32)).context("it has ended")?;
+        kill_process(pid, Signal::HUP)?;
+        File::from(writer).write_all(b"still-alive = true")?;
+        logs(&program, "still-alive").await;
     }
     Ok(())
 }

@@ -44,6 +44,17 @@ async fn a_mistyped_option_or_an_absent_disk_is_not_taken_for_damage() -> Result
     let said = hub.run("--log-engine segment").await?;
     assert!(said.err.contains("--log-engine") && !said.err.contains("recover"), "{said:?}");
 
+    // This file tells a stopped hub whether it has partners.
+    let noted = hub.data_dir().join(loop_proto::hub_folder::JOIN_STRING);
+    let alone = fs::read_to_string(&noted)?;
+    fs::write(&noted, format!("127.0.0.1:1,{alone}"))?;
+    for line in ["--log-engine segment", "--log-engine segment doctor"] {
+        let said = hub.run(line).await?;
+        let text = said.out + &said.err;
+        assert!(text.contains("--log-engine") && !text.contains("replace"), "{line}: {text}");
+    }
+    fs::write(&noted, alone)?;
+
     let peer = Installation::peer()?;
     let disk = hub.data_dir().join("absent");
     fs::remove_dir_all(hub.data_dir().join("log"))?;

@@ -12,7 +12,7 @@ use loop_sim_tests::{
 };
 use serde_json::{Value, json};
 
-use crate::archive::Key;
+use crate::{archive::Key, erasure::files_with};
 
 /// The first status of which `holds` is true.
 async fn status_when(peer: &Installation, what: &str, holds: impl Fn(&Value) -> bool) -> Value {
@@ -229,5 +229,43 @@ async fn at_its_monthly_limit_a_peer_pauses_until_the_next_month_and_everybody_i
         status["hub"].is_string() && status["paused_until_ms"].is_null()
     })
     .await;
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_volunteer_that_keeps_losing_its_files_gets_no_new_ones() -> Result<()> {
+    const FILES: usize = 40;
+    let hub = Installation::standalone().await?;
+    let mut ann = hub.add_volunteer("ann").await?;
+    status_when(&ann, "connected", |status| status["safe_to_switch_off"] == true).await;
+    let folder = tempfile::tempdir()?;
+    for number in 0..FILES {
+        fs::write(folder.path().join(format!("{number}.txt")), format!("often lost {number}"))?;
+    }
+    let publish = format!("static publish {} --prefix /notes", folder.path().display());
+    hub.done(&publish).await?;
+
+    let dir = ann.data_dir();
+    let is_over_quota = || hub.log().contains("missing files too often");
+    for _ in 0..8 {
+        eventually("it has all files, or has lost too many", PATIENCE, || async {
+            let has_all = files_with(&dir, b"often lost").len() == FILES
+                && hub.done("peers").await?["peers"][1]["files"] == FILES;
+            ensure!(has_all || is_over_quota(), "{}", hub.log());
+            Ok(())
+        })
+        .await;
+        if is_over_quota() {
+            break;
+        }
+        ann.kill().await?;
+        files_with(&dir, b"often lost").into_iter().try_for_each(fs::remove_file)?;
+        ann.start("")?;
+    }
+    assert!(is_over_quota(), "{}", hub.log());
+
+    fs::write(folder.path().join("new.txt"), "published later")?;
+    hub.done(&publish).await?;
+    assert_eq!(files_with(&dir, b"published later").len(), 0);
     Ok(())
 }

@@ -16,6 +16,7 @@ const DIGITS: usize = 16;
 pub struct DevicesView {
     action: DeviceAction,
     reply: v1::DevicesReply,
+    has_downloads: Option<bool>,
 }
 
 impl DevicesView {
@@ -23,7 +24,24 @@ impl DevicesView {
     pub fn new(action: DeviceAction, mut reply: v1::DevicesReply) -> Self {
         reply.devices.sort_by_cached_key(|device| (!device.is_member, device.name.to_lowercase()));
         reply.papers.sort_by_cached_key(|paper| paper.title.to_lowercase());
-        Self { action, reply }
+        Self { action, reply, has_downloads: None }
+    }
+
+    /// Notes whether the invitation page offers a download, if that is known.
+    pub(crate) fn with_downloads(self, has_downloads: Option<bool>) -> Self {
+        Self { has_downloads, ..self }
+    }
+
+    fn download_warning(&self) -> Option<&'static str> {
+        match (self.action, self.has_downloads) {
+            (DeviceAction::Invite, Some(false)) => Some(
+                "This server offers no download of loop-device: pass the program on yourself, or offer it with `hubctl invite publish`.",
+            ),
+            (DeviceAction::Invite, None) => Some(
+                "Check that the link's page offers a download of loop-device. `hubctl invite publish` adds one.",
+            ),
+            _ => None,
+        }
     }
 
     fn tables(&self, now_ms: u64, width: Width) -> Vec<String> {
@@ -80,7 +98,7 @@ impl View for DevicesView {
                  within the hub's own network. The hub's --public-url sets its address."
             }
             DeviceAction::Invite => {
-                "Send this link. It admits one device: its page has the program, and the steps for joining."
+                "Send this link. It admits one device: its page has the steps for joining."
             }
             DeviceAction::Ban => {
                 "Hubs refuse this device now, and so does each device as soon as it is connected to one. It keeps what it has. \
@@ -91,6 +109,7 @@ impl View for DevicesView {
             }
             _ => "",
         };
+        parts.extend(self.download_warning().map(|warning| width.wrap(warning, 0)));
         parts.extend((!sentence.is_empty()).then(|| width.wrap(sentence, 0)));
         parts.extend((!link.is_empty()).then(|| format!("{link}\n")));
         parts.join("\n")

@@ -214,7 +214,10 @@ impl Content {
                 Candidate { peer: peer.id, owner, by_token, is_anchor: peer.is_anchor() }
             };
             let is_restricted = needs_trusted_peer(state, path);
-            let allowed = state.peers().filter(|peer| peer.is_trusted() || !is_restricted);
+            // A trusted peer is asked even if it loses files, because new images may have no other place.
+            let allowed = state
+                .peers()
+                .filter(|peer| peer.is_trusted() || !(is_restricted || self.loses_files(peer.id)));
             let with_room: Vec<&Peer> =
                 allowed.filter(|peer| self.has_room(state, peer, image_bytes)).collect();
             // A new image can begin nowhere else, and leaves a draining peer once it is public.
@@ -228,9 +231,14 @@ impl Content {
 
     /// Whether a peer is connected, is to hold something, and has room for a file and for so many bytes of images.
     pub(crate) fn takes_files(&self, state: &HubState, peer: &Peer, image_bytes: u64) -> bool {
-        let loses_files =
-            self.report_quotas.lock().get(&peer.id).is_some_and(|quota| quota.is_used_up(Instant::now()));
-        peer.state == PeerState::Active && !loses_files && self.has_room(state, peer, image_bytes)
+        peer.state == PeerState::Active
+            && !self.loses_files(peer.id)
+            && self.has_room(state, peer, image_bytes)
+    }
+
+    /// Whether a peer has used up its quota of reports of missing files.
+    fn loses_files(&self, peer: PeerId) -> bool {
+        self.report_quotas.lock().get(&peer).is_some_and(|quota| quota.is_used_up(Instant::now()))
     }
 
     fn has_room(&self, state: &HubState, peer: &Peer, image_bytes: u64) -> bool {

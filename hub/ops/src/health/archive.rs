@@ -8,7 +8,7 @@ use loop_proto::{
 use loop_raft_store::machine::{HubState, Peer};
 use metrics::gauge;
 
-use super::seen::Health;
+use super::{seen::Health, urgent};
 use crate::archive_progress::NewerData;
 
 impl Health {
@@ -38,8 +38,7 @@ impl Health {
     }
 
     fn has_damage(&self) -> bool {
-        let (forums, files) = self.damage.lock().unrepaired();
-        !forums.is_empty() || !files.is_empty()
+        self.damage.lock().has_unrepaired()
     }
 
     /// The connected peers that keep what a recovery has lost, or another server's archive.
@@ -92,8 +91,7 @@ impl Health {
             report.problems.push(warning);
             report.not_urgent += 1;
         }
-        let urgent = report.problems.len() - report.not_urgent as usize;
-        report.problems.splice(urgent..urgent, problem);
+        urgent::add(report, problem);
 
         self.add_forgotten_data(report);
     }

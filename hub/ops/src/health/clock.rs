@@ -5,6 +5,8 @@ use std::time::Duration;
 use loop_proto::{ids::HubTime, time::spelt, v1};
 use loop_raft_store::machine::HubState;
 
+use super::urgent;
+
 /// Shorter jumps are restarts. They delay what expires by less than anybody minds.
 const REPORTED_FROM_MS: u64 = 3_600_000;
 
@@ -12,12 +14,12 @@ const REPORTED_FROM_MS: u64 = 3_600_000;
 pub(super) fn add_to(report: &mut v1::HealthReport, state: &HubState, clocks: HubTime) {
     let long = |ms| spelt(Duration::from_millis(ms));
     if state.is_ahead_of(clocks) && !state.can_set_back_to(clocks) {
-        let urgent = report.problems.len() - report.not_urgent as usize;
-        report.problems.insert(urgent, format!(
+        let problem = format!(
             "the clock is {} behind the time of the newest messages, so new dates and single sign-on are wrong: set it, by NTP say. \
              If it is right now and was wrong before, run `hubctl clock confirm`",
             long(state.now().0 - clocks.0)
-        ));
+        );
+        urgent::add(report, [problem]);
     } else if state.clock().longest_jump_ms() >= REPORTED_FROM_MS {
         let jump = format!(
             "the time has jumped by {}, because the server was off or its clock is wrong. Messages and bans do not expire for that \

@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 
 use loop_proto::{ids::ForumId, v1};
 
+use super::urgent;
+
 /// Entries of each set. The report says "at least", and `hubctl check` lists everything.
 const REMEMBERED_MAX: usize = 4096;
 const NAMED_MAX: usize = 5;
@@ -41,6 +43,10 @@ impl Damage {
         self.repaired_copies += repaired_copies;
     }
 
+    pub fn has_unrepaired(&self) -> bool {
+        !(self.lost_forums.is_empty() && self.undecided_forums.is_empty() && self.lost_files.is_empty())
+    }
+
     /// The forums and the paths of the files that are still damaged.
     pub fn unrepaired(&self) -> (Vec<ForumId>, Vec<String>) {
         (
@@ -58,8 +64,7 @@ impl Damage {
         });
         let undecided = named(&self.undecided_forums)
             .map(|forums| format!("the copies of {forums} differ, and the hubs cannot safely replace one: `hubctl verify FORUM` shows them"));
-        let urgent = report.problems.len() - report.not_urgent as usize;
-        drop(report.problems.splice(urgent..urgent, lost.chain(undecided)));
+        urgent::add(report, lost.chain(undecided));
         if self.repaired_copies > 0 {
             report.notes.push(format!(
                 "damaged copies repaired or replaced since this hub started: {}; its log names their peers",

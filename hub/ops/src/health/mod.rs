@@ -26,6 +26,7 @@ mod report;
 mod scrubs;
 mod seen;
 mod storage;
+mod urgent;
 
 pub(crate) use backups::DRILL;
 pub use duties::{PAUSE_FACTOR as WALK_PAUSE_FACTOR, PORTION as WALK_PORTION};

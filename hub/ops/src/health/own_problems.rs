@@ -12,7 +12,7 @@ use loop_proto::{
 use metrics::counter;
 use tokio::time::{Instant, timeout};
 
-use super::{overload::Problem, seen::Health};
+use super::{overload::Problem, seen::Health, urgent};
 
 const SHARE_EVERY: Duration = Duration::from_secs(2);
 
@@ -59,8 +59,7 @@ impl Health {
             all.not_urgent.extend(other.not_urgent.iter().map(quoted));
         }
 
-        let urgent_end = report.problems.len() - report.not_urgent as usize;
-        drop(report.problems.splice(urgent_end..urgent_end, all.urgent));
+        urgent::add(report, all.urgent);
         report.not_urgent += all.not_urgent.len() as u64;
         report.problems.extend(all.not_urgent);
     }

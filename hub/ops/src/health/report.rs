@@ -23,6 +23,7 @@ use super::{
     problems::{self, Ailing, Copies, Disks, Facts, NamedPeer},
     progress::TASK_OVERDUE,
     seen::{Health, Walked},
+    urgent,
 };
 use crate::usage;
 
@@ -130,11 +131,10 @@ impl Health {
         let forums = self.walked().map_or(0, |walked| walked.census.without_anchor);
         (report.forums_without_anchor, report.images_without_anchor) = (forums, images);
         if unreachable > 0 && has_peers {
-            let urgent = report.problems.len() - report.not_urgent as usize;
             let problem = format!(
                 "{unreachable} images or published files cannot be shown, because all their peers are away (`hubctl peers`)"
             );
-            report.problems.insert(urgent, problem);
+            urgent::add(report, [problem]);
         }
         let notes = [
             (forums + images > 0).then(|| {

@@ -5,7 +5,7 @@ use loop_proto::{ids::PeerId, uploads::UPLOAD_BYTES_MAX, v1};
 use loop_raft_store::machine::{Peer, PeerState};
 use metrics::gauge;
 
-use super::{problems::NamedPeer, seen::Health};
+use super::{problems::NamedPeer, seen::Health, urgent};
 
 /// Peers that one problem names.
 const NAMED_MAX: usize = 3;
@@ -98,8 +98,7 @@ impl Health {
         };
         let facts = format!("{}. {}", named.join(", "), self.why_crowded(&disks));
         if let Some(refused) = refused {
-            let urgent = report.problems.len() - report.not_urgent as usize;
-            report.problems.insert(urgent, format!("there is no room for {refused}: {facts}"));
+            urgent::add(report, [format!("there is no room for {refused}: {facts}")]);
         } else {
             report.problems.push(format!("disk space is running out: {facts}"));
             report.not_urgent += 1;
