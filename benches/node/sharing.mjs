@@ -4,7 +4,7 @@
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import { launch } from '../../sim-tests/e2e/browser/chromium.mjs';
-import { reader, withShop } from '../../sim-tests/e2e/browser/shop.mjs';
+import { reader, until, withShop } from '../../sim-tests/e2e/browser/shop.mjs';
 
 const READERS = 20;
 const PICTURES = 10;
@@ -22,13 +22,21 @@ const counter = createServer((client) => {
 }).listen(ports[4], '127.0.0.1').unref();
 await once(counter, 'listening');
 
-/** @param {string} url */
-async function measure(url) {
+/**
+ * @param {string} url
+ * @param {string} [entrance] Each reader first stays on this page, which has no pictures, until they have reached another reader.
+ */
+async function measure(url, entrance) {
   const browser = await launch(['--allow-loopback-in-peer-connection']);
   try {
     sent = 0;
     for (let at = 0; at < READERS; at += 1) {
-      await (await reader(browser)).sees(url);
+      const someone = await reader(browser);
+      if (entrance && at > 0) {
+        await someone.page.goto(entrance);
+        await until('another reader is reached', () => someone.page.evaluate("localStorage.getItem('loop-assist/reached')"));
+      }
+      await someone.sees(url);
     }
     return sent;
   } finally {
@@ -80,6 +88,10 @@ await withShop({ programs, ports, pictures: PICTURES }, async (/** @type {any} *
     const shared = await measure(serve('/shared', markup(counted).replace(' async', ` data-wait-ms="${waitMs}" async`)));
     console.log(`data-wait-ms="${waitMs}": the hub has sent ${shared} bytes with sharing, and ${plain} without: ${(shared / plain).toFixed(3)} times as many.`);
   }
+
+  const agreed = markup(counted).replace(' async', ' data-consent="yes" async');
+  const second = await measure(serve('/second', agreed), serve('/entrance', agreed.replace(/<img.*/, '')));
+  console.log(`As the second page of readers who have agreed, with the default wait: ${second} bytes, ${(second / plain).toFixed(3)} times as many.`);
 });
 
 await withShop({ programs, ports }, async (/** @type {any} */ { markup, serve }) => {

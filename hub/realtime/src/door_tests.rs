@@ -453,3 +453,19 @@ async fn closing_disconnects_clients_and_leaves_the_servers_of_the_mesh() {
     let names: Vec<_> = door.realtime.connections(0, 10).0.into_iter().map(|one| one.name).collect();
     assert_eq!(names, [None]);
 }
+
+#[tokio::test]
+async fn a_lost_hub_is_told_only_to_clients_whose_user_is_on_another_hub_too() {
+    let [one, two] = two_hubs();
+    let anna = Polling::named(&one, "Anna").await;
+    let ben = Polling::named(&one, "Ben").await;
+    let _annas_phone = Polling::named(&two, "Anna").await;
+    for news in two.realtime.news(None).0 {
+        assert!(one.realtime.heard_users(2, news));
+    }
+
+    // The sender may be on a third hub, which still reaches Anna's phone.
+    one.realtime.lost(3);
+    assert!(anna.hear().await.1.contains(r#"42["gap",{"code":"hub_lost""#));
+    assert!(!ben.hear().await.1.contains("hub_lost"));
+}

@@ -383,6 +383,7 @@ impl Realtime {
         }
         drop(state);
         self.link_broke(hub);
+        self.warn_of_gap();
         if let Some(storms) = &self.storms {
             storms.lost(hub);
         }

@@ -46,6 +46,7 @@ export class Client {
       give: (hash, asker) => this.#give(hash, asker),
       spare: (size, asker) => this.#sent.spare(size, asker),
       tally: this.#tally,
+      usesDisk,
       joined: (peer) => plugins?.joined(peer),
       heard: (bytes, peer) => plugins?.heard(bytes, peer),
     }, limits);

@@ -1,6 +1,7 @@
 // The other browsers one is connected to: finds them through the hub, and looks for another one when one is gone.
 
 import { Backoff } from './backoff.js';
+import { hasReachedRecently, noteReached } from './disk.js';
 import { randomName } from './hash.js';
 import { Link } from './link.js';
 import { PATIENCE_MS, pause } from './patience.js';
@@ -19,6 +20,7 @@ const USUAL = {
 const LEISURE = 5000; // milliseconds
 const SETTLED_WITHIN = 2500; // milliseconds after a page was opened: two homes need some ten round trips to connect
 const OPENED_WITHIN = 1000; // milliseconds for the channel to a browser that has been reached
+const QUICK_MEETING = 2000; // milliseconds from an introduction to its channel: a slower one is not worth waiting for next time
 const EXCEPTED = 11; // of each kind that the hub is told not to introduce, beside those one knows
 const REMEMBERED = 100; // of each kind
 
@@ -38,7 +40,7 @@ export class Crowd {
   #peers = new Map(); // by device
   #liars = new Set(); // devices with which this page is done
   #unreached = new Set(); // devices to which no connection came about
-  #search = null; // { context, device, link }
+  #search = null; // { context, device, link, introducedAt }
   #timer = 0;
   #telling = 0;
   #backoff = new Backoff();
@@ -50,6 +52,7 @@ export class Crowd {
   /**
    * `address()`: of the hub that introduces. `source`: what may be passed on, and `source.tally`, of which the hub is told.
    * `source.joined(peer)`: another browser is there. `limits`: where they are to be others than the usual ones.
+   * `source.usesDisk()` says whether anything may be stored for later pages.
    */
   constructor(address, device, source, limits = {}) {
     this.device = device;
@@ -97,11 +100,18 @@ export class Crowd {
     return isUrgent ? this.#waitedEnough : this.#settled;
   }
 
-  /** An introduction proves nothing, because many readers cannot reach one another. Only an answer over the network is worth more time. */
+  /** An introduction proves nothing, because many readers cannot reach one another. Only a recent answer over the network is worth more time. */
   async #losePatience() {
     const { meeting, patience } = this.#limits;
-    await (meeting ? pause(meeting) : patience());
-    if (this.#search?.link?.isReached()) {
+    const isSettled = await Promise.race([this.#settled.then(() => true), meeting ? pause(meeting) : patience()]);
+    if (isSettled) {
+      return;
+    }
+    if (!meeting && hasReachedRecently()) {
+      // Only another success renews the note, so a browser never waits in vain twice in a row.
+      noteReached(false);
+      await this.#settled;
+    } else if (this.#search?.link?.isReached()) {
       await pause(OPENED_WITHIN);
     }
   }
@@ -227,7 +237,7 @@ export class Crowd {
       return;
     }
     this.#search.link?.close();
-    Object.assign(this.#search, { device, link: new Link(this.#settings) });
+    Object.assign(this.#search, { device, link: new Link(this.#settings), introducedAt: performance.now() });
     then?.(this.#search.link);
   }
 
@@ -249,13 +259,15 @@ export class Crowd {
 
   /** The hub has done its part after this step; the rest is between the two. Whoever leaves before may have a successor in the same search. */
   async #connect(step) {
-    const { device, link } = this.#search;
+    const { device, link, introducedAt } = this.#search;
     const isReached = await step(link).then(() => true, () => false);
     const channel = isReached ? await link.opened() : null;
     if (this.#search?.link !== link) {
       link.close();
       return;
     }
+    const isQuick = Boolean(channel) && performance.now() - introducedAt < QUICK_MEETING;
+    noteReached(isQuick && Boolean(this.#source.usesDisk?.()));
     if (!channel) {
       remember(this.#unreached, device);
       this.#failed();

@@ -52,6 +52,18 @@ export class RequestError extends Error {
  */
 export const isRefusal = (error) => error instanceof RequestError && !isRetryable(error.status);
 
+/**
+ * Says why an accepted answer has not reached its visitor as the team's. The result is empty if all is well.
+ * @param {{ warning?: { code: string } } | null} posted
+ */
+export function warningOf(posted) {
+  const code = posted?.warning?.code;
+  if (code === 'SESSION_ENDED') {
+    return text('logged-out');
+  }
+  return code === 'NO_VISITOR' ? text('no-recipient') : '';
+}
+
 /** @param {string} id */
 function keep(id) {
   document.cookie = `ses=${id}; path=/; max-age=${COOKIE_SECONDS}`;

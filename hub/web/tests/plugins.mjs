@@ -10,6 +10,9 @@ import { Writer } from '../assist/letters.js';
 import { Plugins } from '../assist/plugins.js';
 import { Connection, ends, slowTime } from './channel.mjs';
 
+const versionIn = (path) => /^\W*version\W+(.+)"/m.exec(readFileSync(new URL(path, import.meta.url), 'utf8'))[1];
+assert.equal(versionIn('../assist/package.json'), versionIn('../../../Cargo.toml'), "hub/web/assist/package.json must have the product's version");
+
 slowTime();
 
 /** The hub greets everybody and introduces nobody. */

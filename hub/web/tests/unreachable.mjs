@@ -2,8 +2,10 @@
 import assert from 'node:assert/strict';
 import { mock } from 'node:test';
 import { Crowd } from '../assist/crowd.js';
+import { eraseDisk } from '../assist/disk.js';
+import { Link } from '../assist/link.js';
 import { Sources } from '../assist/sources.js';
-import { Connection, settled } from './channel.mjs';
+import { Connection, ends, settled } from './channel.mjs';
 
 const STEP_MS = 50;
 const never = () => new Promise(() => {});
@@ -12,6 +14,9 @@ let now = 0;
 mock.timers.enable({ apis: ['setTimeout'] });
 performance.now = () => now;
 globalThis.RTCPeerConnection = Connection;
+Date.now = () => 1e12 + now;
+const stored = new Map();
+globalThis.localStorage = { getItem: (key) => stored.get(key) ?? null, setItem: (key, value) => stored.set(key, value), removeItem: (key) => stored.delete(key) };
 
 /** This hub introduces a reader with whom no channel ever opens. */
 class Introducing {
@@ -31,9 +36,19 @@ class Introducing {
   }
 }
 
-function crowdAt(Socket, limits) {
+/** This hub answers the first search with these actions. */
+const hubThatSays = (...actions) => class extends Introducing {
+  send(text) {
+    const { context_id: context } = JSON.parse(text);
+    if (context) {
+      actions.splice(0).forEach((action) => this.tell({ action, context_id: context, peer_id: 'other' }));
+    }
+  }
+};
+
+function crowdAt(Socket, limits, usesDisk = true) {
   globalThis.WebSocket = Socket;
-  const crowd = new Crowd(() => 'ws://hub/assist', 'reader', {}, limits);
+  const crowd = new Crowd(() => 'ws://hub/assist', 'reader', { usesDisk: () => usesDisk }, limits);
   crowd.start();
   return crowd;
 }
@@ -56,5 +71,30 @@ assert.equal(await delayIn(crowdAt(Introducing)), 200, 'the other reader cannot 
 assert.equal(await delayIn(crowdAt(class {})), 200, 'a proxy swallows the WebSocket');
 assert.equal(await delayIn({ settled() {}, peers: () => [{ has: never }] }), 200, 'a connected reader has vanished');
 assert.equal(await delayIn(crowdAt(Introducing, { meeting: 2000 })), 2000, 'the site has chosen to wait');
+
+/** An earlier page of this browser is introduced to a reader. */
+async function meet({ opens = true, takesMs = 0, usesDisk = true } = {}) {
+  Link.prototype.answered = async () => { now += takesMs; };
+  Link.prototype.opened = async () => (opens ? ends()[0] : null);
+  crowdAt(hubThatSays('wait_for_offer', 'forwarding_answer'), {}, usesDisk);
+  await settled();
+}
+
+await meet();
+assert.equal(await delayIn(crowdAt(hubThatSays('waiting'))), 0, 'nobody else is there');
+assert.equal(await delayIn(crowdAt(Introducing)), 2500, 'an earlier page has reached a reader');
+assert.equal(await delayIn(crowdAt(Introducing)), 200, 'the last wait was in vain');
+for (const [why, happen] of Object.entries({
+  'a later meeting has failed': () => meet({ opens: false }),
+  'a later meeting was slow': () => meet({ takesMs: 3000 }),
+  'the reader has not agreed to storage': () => meet({ usesDisk: false }),
+  'the reader has refused': eraseDisk,
+  'an hour has passed': () => { now += 3_600_000; },
+})) {
+  await meet();
+  await happen();
+  assert.equal(await delayIn(crowdAt(Introducing)), 200, why);
+}
+
 Connection.prototype.iceConnectionState = 'connected';
 assert.equal(await delayIn(crowdAt(Introducing)), 1200, 'a reader who has answered gets time to open the channel');

@@ -275,7 +275,16 @@ async function hubs() {
   const four = await new Client(3, { version: '4.8.4', reconnection: true }).as('four');
   await Promise.all([one, two, three].map((client) => client.sees('one', 'two', 'three', 'four')));
 
+  // This user has clients on two hubs. The marker's name shows that hub 1 knows of the second client.
+  const twins = [await new Client(1).as('twin'), await new Client(3).as('twin'), await new Client(3).as('marker')];
+  await one.sees('marker');
+  let gap;
+  twins[0].socket.on('gap', ({ code }) => { gap = code; });
+
   await please('kill 3');
+  await until('the remaining client is warned', () => gap === 'hub_lost');
+  twins.forEach((client) => client.close());
+  await Promise.all([one, two].map((client) => client.misses('twin', 'marker')));
   await Promise.all([one, two].map((client) => client.misses('three', 'four')));
   // Who is left goes on; a message for who is gone is told to its sender only.
   one.say('one', 'three', 'to the dead');

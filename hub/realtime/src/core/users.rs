@@ -172,6 +172,12 @@ impl Users {
         remote.map(|remote| remote.lost_at.get_or_insert(now)).is_some()
     }
 
+    /// The connections of this gateway whose user is connected to another gateway as well.
+    pub(crate) fn also_elsewhere(&self) -> Vec<ConnectionId> {
+        let shared = self.here.iter().filter(|(name, _)| self.gateways(name) > 1);
+        shared.flat_map(|(_, connections)| connections).copied().collect()
+    }
+
     /// Takes away the users of hubs whose lease is over.
     pub fn expire(&mut self, now: Duration) -> Change {
         let over = |remote: &Remote| remote.lost_at.is_some_and(|at| now >= at + LEASE);

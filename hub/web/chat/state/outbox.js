@@ -94,6 +94,22 @@ async function confirm(message, id) {
 }
 
 /**
+ * Tells the author that an accepted message lacks the effect that they expect.
+ * @param {Pending} message
+ * @param {string | undefined} code The code of the hub's warning.
+ */
+async function warn(message, code) {
+  if (code === 'NO_VISITOR') {
+    outbox.warned.emit(text(message.isPrivate ? 'no-recipient' : 'desk-staff'));
+  }
+  // Hubs also warn somebody who has logged out on purpose, and knows it.
+  if (code === 'SESSION_ENDED' && (account.standing?.email || site.status.signed_in)) {
+    outbox.warned.emit(text('logged-out'));
+    await account.refresh();
+  }
+}
+
+/**
  * Stores that a message may arrive from now on.
  * @param {Pending} message
  */
@@ -133,7 +149,7 @@ async function send(message) {
     typing.withdraw(Number(message.sid));
   }
   if (answer.value?.held || answer.value?.id) {
-    await confirm(message, answer.value.id ?? 0);
+    await Promise.all([confirm(message, answer.value.id ?? 0), warn(message, answer.value.warning?.code)]);
     return true;
   }
   if (answer.status === 403) {
@@ -184,6 +200,8 @@ async function flush() {
 export const outbox = {
   changed: new Signal(),
   confirmed: new Signal(),
+  /** @type {Signal<string>} It carries a sentence for the author. */
+  warned: new Signal(),
 
   unsent: () => messages.filter((message) => !message.isDone),
 

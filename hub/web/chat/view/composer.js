@@ -310,6 +310,7 @@ attachments.refused.on((sentence) => {
   say(notice, sentence, true);
 });
 
+outbox.warned.on((sentence) => say(notice, sentence, true));
 account.left.on(() => show(null));
 
 byId('to-owners').addEventListener('click', () => composer.whisper(owners));

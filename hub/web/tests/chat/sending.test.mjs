@@ -67,6 +67,22 @@ test('a reply whose original was deleted is sent as a message, and a hub without
   assert.deepEqual([hub.requests.map(({ reply_to: id }) => id), stored()], [[9, 9, 0], []]);
 });
 
+test('a warning is shown, unless its author has logged out on purpose', async () => {
+  const shown = [];
+  outbox.warned.on((sentence) => shown.push(sentence));
+  for (const [code, standing, expected] of [
+    ['SESSION_ENDED', { email: 'ann@example.org' }, ['You are logged out.']],
+    ['SESSION_ENDED', { email: '' }, []],
+    ['NO_VISITOR', null, ['This person cannot be written to privately.']],
+  ]) {
+    account.standing = standing;
+    answers({ value: { id: 42, warning: { code } } });
+    outbox.add({ ...message('133'), isPrivate: true });
+    await advance(9000);
+    assert.deepEqual([shown.splice(0), stored()], [expected, []]);
+  }
+});
+
 test('after an hour, a message is looked up by the id of its typing notice, and never sent again unasked', async () => {
   const cases = [
     ['50', [{ value: sent(50) }], ['messages/50'], []],
