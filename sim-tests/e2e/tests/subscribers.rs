@@ -22,7 +22,8 @@ async fn a_subscribers_mail_waits_until_the_forum_can_be_loaded() -> Result<()> 
     // Subscribers are mailed only about the first public message after a pause, so a private one creates the forum.
     let ann = sink.confirmed(&hub, "Ann", 1).await?;
     let user = ann.user().await?;
-    ann.call("POST messages", json!({"forum": "garden", "text": "a note", "to": user})).await?;
+    let note = json!({"forum": "garden", "text": "a note", "to": user});
+    eventually("the peer's arrival", PATIENCE, || ann.call("POST messages", &note)).await;
     ann.get("confirm.php", &[("sub", "garden"), ("uid", &user.to_string())]).await?;
 
     // The message is written while no mail can leave, and the next restart empties the hub's cache.
@@ -30,7 +31,8 @@ async fn a_subscribers_mail_waits_until_the_forum_can_be_loaded() -> Result<()> 
     let mut hub = hub.without(&sink.mail_flags());
     hub.start("")?;
     hub.ready().await;
-    Person::new(&hub.url, "Ben", 2)?.write("garden", "the roses are out").await?;
+    let ben = Person::new(&hub.url, "Ben", 2)?;
+    eventually("the peer's return", PATIENCE, || ben.write("garden", "the roses are out")).await;
     peer.kill().await?;
     hub.kill().await?;
     hub.start(&sink.mail_flags())?;
