@@ -94,6 +94,9 @@ impl Standing {
         if (told.ban_changed_at_ms, told.is_banned) > (self.ban_changed_at_ms, self.is_banned) {
             (self.ban_changed_at_ms, self.is_banned) = (told.ban_changed_at_ms, told.is_banned);
             self.ban_proof = told.ban_proof;
+        } else if told.ban_changed_at_ms == self.ban_changed_at_ms {
+            // Hubs before 0.4.0 send a ban without its proof.
+            self.ban_proof = self.ban_proof.or(told.ban_proof);
         }
     }
 }
@@ -181,6 +184,18 @@ mod tests {
         assert!(known.is_banned);
         known.merge(&standing("", false, 6));
         assert_eq!(known, standing("Ann", false, 6));
+    }
+
+    #[test]
+    fn a_known_ban_gains_its_own_proof_and_keeps_it() {
+        let proved = |at_ms| Standing { ban_proof: Some([7; 16]), ..standing("Ann", true, at_ms) };
+        let mut known = standing("Ann", true, 5);
+        known.merge(&proved(4));
+        assert_eq!(known.ban_proof, None);
+
+        known.merge(&proved(5));
+        known.merge(&standing("Ann", true, 5));
+        assert_eq!(known, proved(5));
     }
 
     #[test]
