@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds hubs and peers of another commit, and replaces them one by one by those of now while people write: `make upgrade`.
-#   scripts/try-upgrade.sh COMMIT
+#   scripts/try-upgrade.sh COMMIT [--log-engine segment]
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -12,4 +12,4 @@ fi
 # After `make test`, which builds the same, there is nothing to do.
 cargo build-tests
 programs=$(scripts/build-commit.sh "$1" loop-hub loop-peer)
-exec "${CARGO_TARGET_DIR:-target}/debug/upgrade" --from "$programs"
+exec "${CARGO_TARGET_DIR:-target}/debug/upgrade" --from "$programs" "${@:2}"

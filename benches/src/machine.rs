@@ -80,7 +80,7 @@ impl Machine {
 
     async fn append(
         &mut self,
-        payloads: impl Iterator<Item = EntryPayload<Proposal, u64, HubNode>>,
+        payloads: impl Iterator<Item = EntryPayload<Proposal, Membership>>,
     ) -> Result<()> {
         let mut entries = Vec::new();
         for payload in payloads {

@@ -88,7 +88,7 @@ breakages! {
     LostSync = "lost-sync",
     /// A hub's vote is not written down.
     VoteNotDurable = "vote-not-durable",
-    /// A leader that loses power and is back at once leads on in its old term.
+    /// This switch does nothing, because openraft never lets a restarted leader lead on in its old term.
     LeadRestored = "lead-restored",
     /// A hub that starts from a snapshot gives out message ids from the first one again.
     IdReuseAfterFailover = "id-reuse-after-failover",

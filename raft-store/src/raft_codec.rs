@@ -91,6 +91,9 @@ pub fn membership_from_proto(membership: &v1::RaftMembership) -> Result<Membersh
         if set.len() != config.node_ids.len() {
             return Err(CodecError::Membership("a voter is named twice".into()));
         }
+        if set.is_empty() {
+            return Err(CodecError::Membership("a set of voters is empty".into()));
+        }
         configs.push(set);
     }
     Membership::new(configs, nodes).map_err(|error| CodecError::Membership(error.to_string()))

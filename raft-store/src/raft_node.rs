@@ -19,7 +19,7 @@ use futures::{
 };
 use openraft::{
     Config, OptionalSend, Raft,
-    errors::{ReplicationClosed, StreamingError},
+    errors::{ReplicationClosed, StreamingError, Unreachable},
     network::{
         Backoff, NetBackoff, NetSnapshot, NetStreamAppend, NetTransferLeader, NetVote, RPCOption,
         RaftNetworkFactory,
@@ -28,7 +28,7 @@ use openraft::{
 use parking_lot::Mutex;
 use tokio::{
     sync::mpsc,
-    time::{Instant, timeout_at},
+    time::{Instant, timeout, timeout_at},
 };
 
 use crate::{
@@ -47,7 +47,7 @@ pub type Call<T> = BoxFuture<'static, Result<T, RpcError>>;
 /// Entries for a follower.
 pub type Append = openraft::raft::AppendEntriesRequest<HubRaft>;
 /// What a follower says to an append.
-pub type Appended = openraft::raft::StreamAppendResult<HubRaft>;
+pub type Appended = openraft::raft::AppendResult<HubRaft>;
 /// Appends on their way. A type of its own: the compiler cannot tell of a future that holds a boxed stream that it may
 /// change threads.
 pub struct Appends(BoxStream<'static, Append>);
@@ -152,7 +152,7 @@ struct HeartbeatStream {
 impl HeartbeatStream {
     /// Waits for the reply to `heartbeat`, which has been sent, and repeats it meanwhile.
     ///
-    /// openraft sends the next one only after this reply, which takes a round trip and waits for the follower's disk. The follower must
+    /// openraft sends the next one only after this reply, which takes a round trip and may wait for the follower's disk. The follower must
     /// not take that time for its leader's silence.
     async fn reply_to(&mut self, heartbeat: &Append) -> Option<Result<Appended, RpcError>> {
         let mut earlier = std::mem::take(&mut self.unanswered);
@@ -221,11 +221,12 @@ impl NetStreamAppend<HubRaft> for Client {
         S: Stream<Item = Append> + OptionalSend + Unpin + 'static,
     {
         Box::pin(async move {
-            // openraft sleeps its back-off inside this stream: connecting before the first request is there would
-            // retry a hub that is down without any delay.
             let Some(first) = input.next().await else { return Ok(stream::empty().boxed()) };
             if let Some(heartbeats) = &mut self.heartbeats {
-                let reply = heartbeats.send(&*self.transport, self.target, first, option.soft_ttl()).await?;
+                // openraft would wait for ever on a stream that hangs, and send no other heartbeat meanwhile.
+                let sent = heartbeats.send(&*self.transport, self.target, first, option.soft_ttl());
+                let too_late = |_| RpcError::Unreachable(Unreachable::from_string("no answer in time"));
+                let reply = timeout(option.hard_ttl(), sent).await.map_err(too_late)??;
                 return Ok(stream::iter(reply).boxed());
             }
             let requests = Appends(stream::iter([first]).chain(input).boxed());

@@ -24,7 +24,9 @@ impl RaftTypeConfig for HubRaft {
     type Term = u64;
     type LeaderId = LeaderId;
     type Vote = openraft::Vote<LeaderId>;
-    type Payload = EntryPayload<Proposal, u64, HubNode>;
+    type Membership = Membership;
+    type MembershipEdit = openraft::ChangeMembers<u64, HubNode>;
+    type Payload = EntryPayload<Proposal, Membership>;
     type Entry = openraft::Entry<LeaderId, Self::Payload>;
     type AsyncRuntime = HubRt;
     type Responder<T>

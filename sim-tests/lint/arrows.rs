@@ -84,6 +84,16 @@ fn proto_raft_store_and_peer_use_only_proto_and_their_own_folder() {
     report("dependencies outside proto/ and the package's own folder", wrong);
 }
 
+/// Code that another program needs belongs in a library, such as `hub/backup`.
+#[test]
+fn only_tests_depend_on_hubctl() {
+    let is_hubctl = |to: &Value| to["name"] == "loop-hubctl" && to["kind"] != "dev";
+    let mut dependents = packages();
+    dependents.retain(|package| list(&package["dependencies"]).iter().any(is_hubctl));
+    let names: Vec<&str> = dependents.iter().map(|package| text(&package["name"])).collect();
+    assert_eq!(names, ["loop-sim-tests"]);
+}
+
 /// With `test = false` in its Cargo.toml a program is compiled and linked once less, and a test in it would never run.
 pub fn what_is_compiled_without_its_tests_has_none() {
     let packages = packages();
@@ -202,7 +212,7 @@ fn packages_built_alone_share_third_party_crates_with_the_whole() {
     };
     let whole = crates(&["--workspace"]);
     // They know nothing asynchronous, and are built in a moment.
-    let quick = ["loop-proto", "loop-atomjump", "loop-cipher", "workspace-hack", "base2histogram"];
+    let quick = ["loop-proto", "loop-atomjump", "loop-cipher", "workspace-hack"];
     for package in
         packages().iter().map(|package| text(&package["name"])).filter(|name| !quick.contains(name))
     {

@@ -105,6 +105,12 @@ const fn expected(breakage: Breakage) -> (&'static str, &'static [&'static str])
     }
 }
 
+/// The bugs that can be switched on. `LeadRestored` has no effect, and exists only because it was released.
+#[doc(hidden)]
+pub fn breakages() -> impl Iterator<Item = &'static Breakage> {
+    Breakage::ALL.iter().filter(|breakage| **breakage != Breakage::LeadRestored)
+}
+
 /// Whether a run with the bug has shown it: a rule that is there for it was broken.
 pub fn is_noticed(breakage: Breakage, outcome: &Outcome) -> bool {
     let by = outcome.failure.as_deref().map(noticed_by);

@@ -1,6 +1,6 @@
 //! What a hub hears of Raft while it runs: who leads, and that it has ended.
 
-use loop_hub_consensus::raft::HubRaftNode;
+use loop_hub_consensus::raft::{HubRaftNode, watch_role};
 use openraft::async_runtime::watch::WatchReceiver;
 use tokio::sync::watch;
 
@@ -8,11 +8,11 @@ use crate::error::HubError;
 
 /// The hub that leads, as this one knows.
 pub fn follow_leader(raft: &HubRaftNode) -> watch::Receiver<Option<u64>> {
-    let mut metrics = raft.server_metrics();
-    let (tx, rx) = watch::channel(metrics.borrow_watched().current_leader);
+    let mut metrics = watch_role(raft);
+    let (tx, rx) = watch::channel(metrics.borrow().current_leader);
     tokio::spawn(async move {
         while metrics.changed().await.is_ok() {
-            let leader = metrics.borrow_watched().current_leader;
+            let leader = metrics.borrow().current_leader;
             let changed = tx.send_if_modified(|known| {
                 let changed = *known != leader;
                 *known = leader;
@@ -31,7 +31,7 @@ pub fn follow_leader(raft: &HubRaftNode) -> watch::Receiver<Option<u64>> {
 
 /// Resolves when Raft has stopped by itself.
 pub async fn watch_raft(raft: &HubRaftNode) -> HubError {
-    let mut metrics = raft.server_metrics();
+    let mut metrics = watch_role(raft);
     let mut has_ended = false;
     loop {
         if let Err(fatal) = raft.metrics().borrow_watched().running_state.clone() {

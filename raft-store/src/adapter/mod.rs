@@ -416,9 +416,14 @@ impl RaftStateMachine<HubRaft> for StateMachine {
                     }
                 }
             }
+            let is_full = batch.len() == BATCH_MAX;
             self.apply_batch(batch)?;
             if let Some(error) = failed {
                 return Err(error);
+            }
+            // openraft has read all entries beforehand, so a long backlog would never let other tasks run.
+            if is_full {
+                tokio::task::yield_now().await;
             }
         }
         Ok(())

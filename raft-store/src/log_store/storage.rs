@@ -6,7 +6,6 @@ use std::{
     ops::{Bound, RangeBounds},
 };
 
-use futures::{Stream, TryStreamExt, stream};
 use loop_proto::breakage::{self, Breakage};
 use openraft::{
     LogState, OptionalSend, RaftLogReader,
@@ -114,24 +113,6 @@ impl RaftLogReader<HubRaft> for LogStore {
 
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> Result<Vec<Entry>, io::Error> {
         Ok(self.read(start, end, READ_BYTES).await?)
-    }
-
-    /// In pieces: after a restart this may be the whole retained log.
-    async fn entries_stream<RB>(
-        &mut self,
-        range: RB,
-    ) -> impl Stream<Item = Result<Entry, io::Error>> + OptionalSend
-    where
-        RB: RangeBounds<u64> + Clone + Debug + OptionalSend,
-    {
-        let (start, end) = bounds(range);
-        let pieces = stream::try_unfold((self.clone(), start), move |(store, next)| async move {
-            let entries = store.read(next, end, READ_BYTES).await?;
-            let Some(last) = entries.last() else { return Ok::<_, io::Error>(None) };
-            let next = last.log_id.index() + 1;
-            Ok(Some((stream::iter(entries.into_iter().map(Ok)), (store, next))))
-        });
-        Box::pin(pieces.try_flatten())
     }
 }
 

@@ -4,12 +4,15 @@ use std::{
     collections::BTreeMap,
     io,
     path::{Path, PathBuf},
-    sync::Arc,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
     time::Duration,
 };
 
 use bytes::Bytes;
-use futures::StreamExt;
+use futures::{StreamExt, future::ready};
 use loop_proto::v1::{self, command::Body, outcome::Kind};
 use loop_raft_store::{
     adapter::{self, ApplySink, Snapshot, SnapshotInbox, StateReader},
@@ -22,13 +25,17 @@ use loop_raft_store::{
     },
     raft_types::{HubNode, HubRaft, LogId, Proposal, Vote},
 };
-use openraft::{Config, ReadPolicy, SnapshotPolicy, errors::Unreachable};
+use openraft::{Config, ReadPolicy, SnapshotPolicy, errors::Unreachable, raft::WriteOption};
 use parking_lot::Mutex;
 use prost::Message;
 
-/// Calls the other nodes directly; those not listed cannot be reached.
+/// Calls the other nodes directly; those not listed cannot be reached. Raising the number makes all open streams hang.
 #[derive(Clone, Default)]
-struct Wires(Arc<Mutex<BTreeMap<u64, HubRaftNode>>>, Arc<Mutex<BTreeMap<u64, SnapshotInbox>>>);
+struct Wires(
+    Arc<Mutex<BTreeMap<u64, HubRaftNode>>>,
+    Arc<Mutex<BTreeMap<u64, SnapshotInbox>>>,
+    Arc<AtomicU64>,
+);
 
 impl Wires {
     fn raft(&self, to: u64) -> Result<HubRaftNode, Unreachable<HubRaft>> {
@@ -45,6 +52,9 @@ impl Transport for Wires {
 
     fn append(&self, hub: u64, requests: Appends, _within: Duration) -> Call<Replies> {
         let raft = self.raft(hub);
+        let hangs = self.2.clone();
+        let hangs_before = hangs.load(Ordering::SeqCst);
+        let requests = requests.filter(move |_| ready(hangs.load(Ordering::SeqCst) == hangs_before));
         Box::pin(async move { Ok(raft?.stream_append(requests).map(|reply| reply.map_err(stopped)).boxed()) })
     }
 
@@ -264,7 +274,8 @@ async fn three_hubs_agree_over_a_snapshot_and_restarts() {
     for id in 1..=3 {
         group.stop(id).await;
     }
-    for id in 1..=3 {
+    // Node 1 stands for election as it starts, so its voters must be there already.
+    for id in [3, 2, 1] {
         group.start(id).await;
     }
     // Nothing was written since, and nothing is lost.
@@ -285,7 +296,8 @@ async fn proposals_sent_without_waiting_are_all_answered() {
     group.nodes[&1].raft.initialize(members()).await.unwrap();
     let leader = group.leader().await;
     let proposals = (0..500).map(|number| if number == 250 { refused() } else { register(number) });
-    let mut answers = group.nodes[&leader].raft.client_write_many(proposals).await.unwrap();
+    let mut answers =
+        group.nodes[&leader].raft.client_write_many(proposals, WriteOption::default()).await.unwrap();
     let mut index = 0;
     for number in 0..500 {
         let written = answers.next().await.unwrap().unwrap().unwrap();
@@ -307,6 +319,25 @@ async fn proposals_sent_without_waiting_are_all_answered() {
     let reader = group.nodes[&leader].reader.clone();
     group.stop(leader).await;
     assert!(reader.wait_applied(index + 1_000_000).await.is_err(), "nobody waits for a stopped node");
+}
+
+/// Goal: a leader replaces a stream of heartbeats that hangs without breaking.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn heartbeats_go_on_after_their_stream_hangs() {
+    let temp = tempfile::tempdir().unwrap();
+    let mut group = Group::new(temp.path());
+    group.start(1).await;
+    group.start(2).await;
+    let pair: BTreeMap<u64, HubNode> = members().into_iter().take(2).collect();
+    group.nodes[&1].raft.initialize(pair).await.unwrap();
+    group.leader().await;
+
+    // Each read needs a new confirmation, and the second round is sure to find the stream open.
+    for _ in 0..2 {
+        group.wires.2.fetch_add(1, Ordering::SeqCst);
+        let confirmed = tokio::time::timeout(Duration::from_secs(20), group.leader());
+        confirmed.await.expect("a heartbeat is answered");
+    }
 }
 
 /// Goal: a command of a newer version stops a node with a sentence, before it; whatever was before it is applied, and a

@@ -1,5 +1,5 @@
 //! A rolling upgrade, as the operators' guide describes it: hubs and peers of another version become those that were built last, one by
-//! one, while people write. The first hub goes back once, as it may while another one is old.
+//! one, while people write. Old and new hubs lead in turn. One hub goes back, as it may while another one is old.
 
 use std::{
     fs,
@@ -26,6 +26,9 @@ use loop_sim_tests::{
 /// How long the group may take after each of them until nothing is wrong with it.
 const WELL_WITHIN: Duration = Duration::from_secs(60);
 
+/// Snapshots are this frequent, so that each version opens and receives those of the other.
+const SNAPSHOT_ENTRIES: u64 = 100;
+
 /// Starts three hubs and three peers of another version, and replaces them one by one while eight people write. Fails if a message is lost,
 /// doubled or in another place than was promised, or if the group does not use in the end what came with this version.
 #[derive(Parser)]
@@ -33,29 +36,46 @@ struct Args {
     /// Folder with loop-hub and loop-peer of that version.
     #[arg(long, value_name = "DIR")]
     from: PathBuf,
+    /// The hubs' log engine.
+    #[arg(long, default_value = "sled", value_parser = ["sled", "segment"])]
+    log_engine: String,
 }
 
 #[tokio::main]
 async fn main() -> Result<()> {
-    let Args { from } = Args::parse();
+    let Args { from, log_engine } = Args::parse();
     let built = LocalConfig::new("").binary("loop-hub")?;
     let installed = tempfile::tempdir()?;
     install(&from, installed.path())?;
-    let mut system = System::start_with(|config| config.bin_dir = Some(installed.path().to_owned())).await?;
-    let load = Load { messages: 1000, ..Load::new(&unique("ajps_upgrade_"), "upgrade") };
+    let mut system = System::start_with(|config| {
+        config.bin_dir = Some(installed.path().to_owned());
+        config.log_engine = Some(log_engine);
+        config.hub_args.push(format!("--snapshot-entries={SNAPSHOT_ENTRIES}"));
+    })
+    .await?;
+    // The writers go on until they are stopped.
+    let load = Load {
+        messages: u64::MAX,
+        pause: Duration::from_millis(60),
+        ..Load::new(&unique("ajps_upgrade_"), "upgrade")
+    };
     let mut writing = Writing::start(&load, &system.hubs()).await?;
-    writing.acked(load.total() / 100).await?;
+    writing.acked(3 * SNAPSHOT_ENTRIES).await?;
+    let snapshot = system.folder().join("hub-1/snapshots/current.snapshot");
+    eventually("an old hub has a snapshot", WELL_WITHIN, || async {
+        ensure(snapshot.exists(), || format!("{} is missing", snapshot.display()))
+    })
+    .await;
 
-    let (members, built) =
-        (system.cluster.members(), built.parent().context("a program is in a folder")?.to_owned());
-    for folder in [&built, &from] {
-        install(folder, installed.path())?;
-        starts_anew(&mut system, &members[0]).await?;
-    }
-    install(&built, installed.path())?;
+    let members = system.cluster.members();
     let (hubs, peers) = members.split_at(system.hubs().len());
-    for hub in hubs {
-        starts_anew(&mut system, hub).await?;
+    let old = from.as_path();
+    let new = built.parent().context("a program is in a folder")?;
+    // After the first, third and fifth step, the restarted hub is the only one of its version. So it follows an old leader, then
+    // a new one, and then an old one again.
+    for (hub, version) in [(0, new), (1, new), (2, old), (1, old), (0, new), (1, new), (2, new)] {
+        install(version, installed.path())?;
+        restart_as_follower(&mut system, &hubs[hub], &mut writing).await?;
     }
     eventually("all that this version knows is used", WELL_WITHIN, || async {
         let status = ask(&system, 0, "--json status").await.and_then(|said| said.json());
@@ -75,8 +95,9 @@ async fn main() -> Result<()> {
         check_conversation(&system.hub(2), &format!("{forum}_talk")).await?;
         operator::verify(&system, &format!("{forum}_talk")).await?;
     }
-    let promises = writing.finish().await?;
-    oracle::check(&system, &load, &promises).await?;
+    let promises = writing.stop().await?;
+    let sent = Load { writers: 1, messages: promises.acked.len() as u64, ..load };
+    oracle::check(&system, &sent, &promises).await?;
     println!("{} messages, all there; longest gap {:?}", promises.acked.len(), promises.longest_gap());
     system.assert_nobody_fell();
     Ok(())
@@ -112,6 +133,20 @@ async fn write_alike_at_once(hub: &str) -> Result<()> {
     let is_shown = |text: &String| shown.iter().any(|(_, html)| html.ends_with(text));
     anyhow::ensure!(texts.iter().all(is_shown), "{shown:?}");
     Ok(())
+}
+
+/// Restarts a hub, and returns when people have written with another hub as its leader.
+async fn restart_as_follower(system: &mut System, hub: &Member, writing: &mut Writing) -> Result<()> {
+    // On a busy machine, the restarted hub may win an election.
+    for _ in 0..3 {
+        starts_anew(system, hub).await?;
+        let leader = system.leader().await?;
+        writing.acked_more(50).await?;
+        if leader != hub.who && system.leader().await? == leader {
+            return Ok(());
+        }
+    }
+    anyhow::bail!("{} has not followed one leader for 50 messages", hub.name)
 }
 
 /// Stops one and starts it as the program that is installed now; the group must be well then.

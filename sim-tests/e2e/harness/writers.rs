@@ -138,6 +138,13 @@ impl Writing {
         Ok(())
     }
 
+    /// Waits until another `count` messages are acknowledged.
+    #[doc(hidden)]
+    pub async fn acked_more(&mut self, count: u64) -> Result<()> {
+        let so_far = *self.acked.borrow();
+        self.acked(so_far + count).await
+    }
+
     /// Waits until what was sent so far is acknowledged, and sends no more.
     pub async fn stop(self) -> Result<Promises> {
         self.stop.cancel();

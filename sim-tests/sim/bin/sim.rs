@@ -68,7 +68,7 @@ struct Args {
 fn breakages() -> PossibleValuesParser {
     let one = |breakage: &Breakage| PossibleValue::new(breakage.name()).help(breakage.about());
     let all = PossibleValue::new(ALL).help("Each in turn, until it is noticed.");
-    PossibleValuesParser::new(Breakage::ALL.iter().map(one).chain([all]))
+    PossibleValuesParser::new(hunt::breakages().map(one).chain([all]))
 }
 
 const ALL: &str = "all";
@@ -245,7 +245,7 @@ fn hunt_all(args: &Args) -> Result<bool> {
     let (program, began) = (own_program()?, Stopwatch::start());
     let before = args.write.as_ref().and_then(|path| std::fs::read_to_string(path).ok());
     let before = hunt::read_list(&before.unwrap_or_default());
-    let (mut left, looked_for) = (Breakage::ALL.iter(), AtomicUsize::new(0));
+    let (mut left, looked_for) = (hunt::breakages(), AtomicUsize::new(0));
     let mut results = runs::side_by_side(
         args.jobs,
         || left.next(),
@@ -253,7 +253,7 @@ fn hunt_all(args: &Args) -> Result<bool> {
             let listed = before.iter().find(|found| found.breakage == *breakage);
             let found = hunt::find(&program, *breakage, listed);
             let done = looked_for.fetch_add(1, Ordering::Relaxed) + 1;
-            show(&format!("{done} of {}: {}", Breakage::ALL.len(), breakage.name()));
+            show(&format!("{done} of {}: {}", hunt::breakages().count(), breakage.name()));
             (*breakage, found)
         },
     );

@@ -17,7 +17,8 @@ fn listed() -> Vec<Found> {
 #[test]
 fn every_bug_is_in_the_list() {
     let listed: Vec<Breakage> = listed().into_iter().map(|found| found.breakage).collect();
-    assert_eq!(listed, Breakage::ALL, "`make breakages` writes sim-tests/sim/breakages.md anew");
+    let all: Vec<Breakage> = hunt::breakages().copied().collect();
+    assert_eq!(listed, all, "`make breakages` writes sim-tests/sim/breakages.md anew");
 }
 
 /// Where the list says so, or, since a change elsewhere can move that to another seed, at any other of the same story

@@ -12,6 +12,7 @@ use futures::{
 use loop_net::traces::Span;
 use loop_proto::v1::{self, from_leader};
 use loop_raft_store::raft_types::Proposal;
+use openraft::raft::WriteOption;
 use tokio::{
     sync::mpsc,
     time::{Instant, sleep_until},
@@ -55,8 +56,9 @@ async fn run(raft: HubRaftNode, mut parts: mpsc::Receiver<Part>) {
         if let Some(round) = pace.start(Instant::now()) {
             let mut group = std::mem::take(&mut waiting);
             let commands: Vec<_> = group.iter_mut().flat_map(|part| part.commands.drain(..)).collect();
+            let written = raft.client_write_many(commands, WriteOption::default()).await;
             // A Raft that has stopped has no outcomes.
-            let outcomes = stream::iter(raft.client_write_many(commands).await.ok()).flatten();
+            let outcomes = stream::iter(written.ok()).flatten();
             let outcomes = outcomes.map(|outcome| match outcome {
                 Ok(Ok(response)) => from_leader::Kind::Outcome(response.response.0),
                 Ok(Err(error)) => indeterminate(&error),

@@ -15,7 +15,7 @@ use loop_raft_store::{
     raft_codec::vote_from_proto,
     raft_types::{LogId, Vote},
 };
-use openraft::{LinearizerOption, ReadPolicy, async_runtime::watch::WatchReceiver};
+use openraft::{LinearizerOption, async_runtime::watch::WatchReceiver};
 use parking_lot::Mutex;
 use tokio::{
     sync::{mpsc, oneshot},
@@ -24,7 +24,7 @@ use tokio::{
 
 use crate::{
     group::Group,
-    raft::{HubRaftNode, VoterLogs, is_majority},
+    raft::{HubRaftNode, VoterLogs, is_majority, may_send_heartbeats},
 };
 
 /// Where more hubs vote, two are no majority.
@@ -110,10 +110,8 @@ impl Lead {
     /// What is agreed, once a majority has confirmed the lead after this was asked: by heartbeats of its own if that is to be `at_once`,
     /// else by the next ones.
     async fn confirmed_by_all(&self, at_once: bool) -> Option<u64> {
-        let confirmed: LinearizerOption = match at_once {
-            true => ReadPolicy::ReadIndex.into(),
-            false => LinearizerOption::new(Some(Duration::ZERO), false),
-        };
+        let sends_heartbeats = at_once && may_send_heartbeats(&self.raft).await;
+        let confirmed = LinearizerOption::new(Some(Duration::ZERO), sends_heartbeats);
         loop {
             let probes_answered = self.voter_logs.probes_answered();
             let linearizer = self.raft.get_read_linearizer(confirmed.clone()).await.ok()?;

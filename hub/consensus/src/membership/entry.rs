@@ -17,7 +17,7 @@ use crate::{
     config::ConsensusConfig,
     group::{Group, Standing},
     log::AgreedLog,
-    raft::HubRaftNode,
+    raft::{HubRaftNode, watch_role},
 };
 
 /// How long a hub that wants to enter waits before it asks again.
@@ -180,9 +180,9 @@ impl Membership {
 
     /// Keeps the known hubs the same as Raft's membership, once there is one.
     pub async fn follow(self) {
-        let mut metrics = self.raft.server_metrics();
+        let mut metrics = watch_role(&self.raft);
         loop {
-            let now = metrics.borrow_watched().clone();
+            let now = metrics.borrow().clone();
             self.know(&now.membership_config);
             let mut agreed = now.committed_membership_config.membership().nodes();
             let group_id = agreed.find_map(|(_, node)| (node.group_id != 0).then_some(node.group_id));
@@ -203,10 +203,10 @@ impl Membership {
     pub async fn removed_from_group(&self) {
         let own = self.group.own_id();
         let mut member_at = None;
-        let mut changes = self.raft.server_metrics();
+        let mut changes = watch_role(&self.raft);
         loop {
             // Its visitors' requests hang from the moment at which it is out, so it asks often once its removal has begun.
-            let members = changes.borrow_watched().membership_config.clone();
+            let members = changes.borrow().membership_config.clone();
             let is_leaving = matches!(members.membership().get_joint_config().as_slice(), [old, new] if old.contains(&own) && !new.contains(&own));
             tokio::select! {
                 () = sleep(if is_leaving { ASK_WHILE_LEAVING } else { ASK_WHETHER_OUT }) => {}

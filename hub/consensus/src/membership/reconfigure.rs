@@ -8,14 +8,15 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use loop_proto::breakage::{self, Breakage};
 use loop_raft_store::raft_types::{HubNode, HubRaft};
 use openraft::{
-    ChangeMembers, Membership, ServerState,
+    ChangeMembers, EntryPayload, Membership, Precondition, ServerState,
     async_runtime::watch::WatchReceiver,
     error::{ClientWriteError, RaftError},
-    metrics::RaftServerMetrics,
+    membership::{RaftMembership, RaftMembershipEdit},
+    metrics::{RaftMetrics, RaftServerMetrics},
 };
 use tokio::{sync::Mutex, time::sleep};
 
-use crate::raft::HubRaftNode;
+use crate::raft::{HubRaftNode, watch_role};
 
 /// How long after a failure the second step is tried again.
 const AGAIN_AFTER: Duration = Duration::from_millis(500);
@@ -44,10 +45,13 @@ impl Changes {
         due: impl FnOnce() -> Option<ChangeMembers<u64, HubNode>>,
     ) -> Result<(), ChangeError> {
         let _alone = self.0.lock().await;
-        match due() {
-            Some(change) => raft.change_membership(change, false).await.map(drop),
-            None => Ok(()),
+        let Some(change) = due() else { return Ok(()) };
+        let current = raft.server_metrics().borrow_watched().membership_config.clone();
+        if let Some(joint) = first_step(current.membership(), change.clone()) {
+            let unchanged = Precondition::LastMembershipLogId { last_membership_log_id: *current.log_id() };
+            raft.append_membership(joint, EntryPayload::Blank, [unchanged]).await?;
         }
+        raft.change_membership(change, false).await.map(drop)
     }
 
     /// Takes the second step of a change, if only the first one is taken and nobody here is about to.
@@ -60,10 +64,29 @@ impl Changes {
     }
 }
 
+/// The membership in which both the old voters and the new ones must agree, if `change` needs one.
+///
+/// openraft skips this step when only one voter comes or goes. But a hub that is removed never gets the second step, so the first one
+/// is its only warning to stop serving visitors.
+fn first_step(
+    current: &Membership<u64, HubNode>,
+    change: ChangeMembers<u64, HubNode>,
+) -> Option<Membership<u64, HubNode>> {
+    let goal = change.apply(current, false).ok()?;
+    let is_known = |voters| current.get_joint_config().contains(voters);
+    let has_new_voters = !goal.get_joint_config().iter().all(is_known);
+    has_new_voters.then(|| current.joint_with(&goal))
+}
+
 /// Takes the second step of every change that another leader has begun, while this hub leads.
 pub async fn finish_joint_config(changes: Changes, raft: HubRaftNode) {
-    let mut metrics = raft.server_metrics();
-    loop {
+    let mut metrics = watch_role(&raft);
+    // openraft refuses changes from a new leader until its first entry is committed.
+    let is_settled = |now: &RaftMetrics<HubRaft>| {
+        !now.state.is_leader()
+            || now.last_applied.is_some_and(|id| *id.committed_leader_id() == now.vote.leader_id)
+    };
+    while raft.wait(None).metrics(is_settled, "the leader's first entry").await.is_ok() {
         if let Err(error) = changes.finish(&raft).await {
             tracing::warn!(%error, "the change of the group is still half done");
             sleep(AGAIN_AFTER).await;
@@ -98,6 +121,22 @@ mod tests {
     use std::collections::BTreeMap;
 
     use super::*;
+
+    #[test]
+    fn even_one_voter_comes_and_goes_in_two_steps() {
+        let hubs = |ids: &[u64]| ids.iter().copied().collect::<BTreeSet<u64>>();
+        let three = hubs(&[1, 2, 3]);
+        let current = Membership::<u64, HubNode>::new_with_defaults(vec![three.clone()], [4]);
+        for (change, new_voters) in [
+            (ChangeMembers::AddVoterIds(hubs(&[4])), Some(hubs(&[1, 2, 3, 4]))),
+            (ChangeMembers::RemoveVoters(hubs(&[3])), Some(hubs(&[1, 2]))),
+            (ChangeMembers::AddVoterIds(hubs(&[3])), None),
+            (ChangeMembers::RemoveNodes(hubs(&[4])), None),
+        ] {
+            let expected = new_voters.map(|new| Membership::new_with_defaults(vec![three.clone(), new], [4]));
+            assert_eq!(first_step(&current, change), expected);
+        }
+    }
 
     /// A group of two that became one of three lost a hub in between, and with it the majority of the two.
     #[test]

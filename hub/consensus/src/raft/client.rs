@@ -16,7 +16,7 @@ use loop_raft_store::{
 };
 use openraft::{
     errors::{NetworkError, Unreachable},
-    raft::StreamAppendError,
+    raft::AppendError,
 };
 use tonic::Status;
 
@@ -94,7 +94,7 @@ impl Transport for HubTransport {
                 vote: Some(codec::vote_to_proto(&rpc.vote)),
                 last_log_id: rpc.last_log_id.as_ref().map(codec::log_id_to_proto),
                 pre_vote,
-                leadership_transfer: rpc.leadership_transfer,
+                leadership_transfer: rpc.leadership_transfer_from.is_some(),
                 ended: 0,
             };
             let reply = within(ttl, client?.vote(request)).await?;
@@ -155,10 +155,10 @@ fn append_result(reply: v1::AppendReply) -> Result<Appended, RpcError> {
         (Some(append_reply::Kind::Success(id)), _) => Ok(Ok(Some(log_id(&id)))),
         (Some(append_reply::Kind::EmptySuccess(_)), _) => Ok(Ok(None)),
         (Some(append_reply::Kind::Conflict(_)), Some(at)) => {
-            Ok(Err(StreamAppendError::Conflict(log_id(&at))))
+            Ok(Err(AppendError::Conflict { log_id: log_id(&at), hint: None }))
         }
         (Some(append_reply::Kind::HigherVote(vote)), _) => {
-            Ok(Err(StreamAppendError::HigherVote(codec::vote_from_proto(&vote))))
+            Ok(Err(AppendError::HigherVote(codec::vote_from_proto(&vote))))
         }
         (Some(append_reply::Kind::Conflict(_)) | None, _) => {
             Err(says_nothing("a reply to an append that says nothing"))

@@ -2,6 +2,7 @@
 
 mod client;
 mod node;
+mod role;
 mod scrub;
 mod service;
 mod snapshots;
@@ -12,9 +13,12 @@ mod voter_logs;
 
 pub use loop_raft_store::raft_node::HubRaftNode;
 pub use node::{Storage, open_log_dir, start};
+#[doc(hidden)]
+pub use role::watch_role;
 pub use scrub::Scrubber;
 pub use service::RaftGrpc;
 pub use succession::{Elections, is_majority, succeed};
+pub(crate) use timers::may_send_heartbeats;
 pub use timers::{elect_on_timeout, send_heartbeats};
 pub use timing::RaftTiming;
 pub use voter_logs::VoterLogs;

@@ -7,7 +7,6 @@ use std::{
 };
 
 use loop_proto::{
-    breakage::{self, Breakage},
     hub_folder::{LOG_FOLDER, SNAPSHOT_FOLDER},
     v1::{KeptLog, StateDigest},
 };
@@ -94,9 +93,8 @@ pub async fn start(
     let own_log = log.end();
     let raft_config = Config {
         cluster_name: "loop-hubs".into(),
-        // A leader replicates entries before they are on its own disk, and two others make a majority. If it then loses
-        // power it must not lead on in its old term: it would give the places of committed entries to others.
-        enable_leader_restore: Some(breakage::is_on(Breakage::LeadRestored)),
+        // A restarted leader would stand at once, without a pre-vote, and could unseat its successor.
+        enable_leader_restore: Some(false),
         snapshot_policy: SnapshotPolicy::LogsSinceLast(config.snapshot_entries),
         // Entries kept behind a snapshot let a follower that was away for a moment catch up without one.
         max_in_snapshot_log_to_keep: config.snapshot_entries / 5,

@@ -11,9 +11,7 @@ use loop_proto::v1::{
 use loop_raft_store::{
     adapter::SnapshotInbox, raft_codec as codec, raft_node::HubRaftNode, raft_types::HubRaft,
 };
-use openraft::raft::{
-    AppendEntriesRequest, StreamAppendError, StreamAppendResult, TransferLeaderRequest, VoteRequest,
-};
+use openraft::raft::{AppendEntriesRequest, AppendError, AppendResult, TransferLeaderRequest, VoteRequest};
 use tokio_util::sync::CancellationToken;
 use tonic::{
     Request, Response, Status, Streaming,
@@ -66,11 +64,10 @@ impl RaftService for RaftGrpc {
         let request = request.into_inner();
         let vote = request.vote.ok_or_else(|| Status::invalid_argument("no vote"))?;
         let last = request.last_log_id.as_ref().map(codec::log_id_from_proto);
-        let mut rpc = VoteRequest::<HubRaft>::new(codec::vote_from_proto(&vote), last);
-        rpc.leadership_transfer = request.leadership_transfer;
+        let rpc = VoteRequest::<HubRaft>::new(codec::vote_from_proto(&vote), last);
         let answer = match request.pre_vote {
             true => self.elections.pre_vote(rpc, request.ended).await,
-            false => self.elections.vote(rpc).await,
+            false => self.elections.vote(rpc, request.leadership_transfer).await,
         };
         let answer = answer.map_err(|error| Status::internal(error.to_string()))?;
         Ok(Response::new(v1::VoteReply {
@@ -143,14 +140,14 @@ fn append_from_proto(request: v1::AppendRequest) -> Result<AppendEntriesRequest<
     })
 }
 
-fn append_reply(result: StreamAppendResult<HubRaft>) -> v1::AppendReply {
+fn append_reply(result: AppendResult<HubRaft>) -> v1::AppendReply {
     let (kind, conflict_at) = match result {
         Ok(Some(id)) => (append_reply::Kind::Success(codec::log_id_to_proto(&id)), None),
         Ok(None) => (append_reply::Kind::EmptySuccess(true), None),
-        Err(StreamAppendError::Conflict(at)) => {
+        Err(AppendError::Conflict { log_id: at, .. }) => {
             (append_reply::Kind::Conflict(true), Some(codec::log_id_to_proto(&at)))
         }
-        Err(StreamAppendError::HigherVote(vote)) => {
+        Err(AppendError::HigherVote(vote)) => {
             (append_reply::Kind::HigherVote(codec::vote_to_proto(&vote)), None)
         }
     };

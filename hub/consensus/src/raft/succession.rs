@@ -57,6 +57,20 @@ pub(super) struct Contact {
     pub vote: Vote,
     /// The time since it was given, or since its leader was last heard.
     pub age: Duration,
+    /// Whether another hub was heard as the leader of this vote since this hub started.
+    has_heard_leader: bool,
+}
+
+/// Asks Raft for the vote in force. Returns `None` if Raft has stopped.
+pub(super) async fn last_contact(raft: &HubRaftNode) -> Option<Contact> {
+    let (tx, contact) = oneshot::channel();
+    let asked = raft.external_request(move |state| {
+        let age = state.vote_last_modified().map_or(Duration::MAX, |at| at.elapsed());
+        let has_heard_leader = state.last_leader_contact().is_some();
+        let _ = tx.send(Contact { vote: *state.vote_ref(), age, has_heard_leader });
+    });
+    asked.await.ok()?;
+    contact.await.ok()
 }
 
 /// Elects a new leader as soon as the leader's process has ended. Runs for as long as the hub does.
@@ -115,7 +129,7 @@ impl Elections {
                 .raft
                 .handle_transfer_leader(TransferLeaderRequest::new(vote, self.group.own_id(), None))
                 .await;
-        } else if self.last_contact().await.is_some_and(|contact| contact.vote == vote) {
+        } else if last_contact(&self.raft).await.is_some_and(|contact| contact.vote == vote) {
             // There is no lease to end. And a restarted leader cannot hand over, because the vote on its disk is still the committed one.
             let _ = self.raft.trigger().elect(false).await;
         }
@@ -127,17 +141,6 @@ impl Elections {
         let memberships = [&metrics.membership_config, &metrics.committed_membership_config];
         let mut voters = memberships.into_iter().flat_map(|members| members.membership().voter_ids());
         !metrics.state.is_leader() && voters.any(|voter| voter == self.group.own_id())
-    }
-
-    /// `None` if Raft has stopped.
-    pub(super) async fn last_contact(&self) -> Option<Contact> {
-        let (tx, contact) = oneshot::channel();
-        let asked = self.raft.external_request(move |state| {
-            let age = state.vote_last_modified().map_or(Duration::MAX, |at| at.elapsed());
-            let _ = tx.send(Contact { vote: *state.vote_ref(), age });
-        });
-        asked.await.ok()?;
-        contact.await.ok()
     }
 
     /// Whether most voters would vote for this hub. `ended` is the leader whose process this hub takes for ended, or 0.
@@ -190,26 +193,39 @@ impl Elections {
         let leader = answer.vote.leader_id.node_id;
         let granted = answer.vote_granted
             || is_refused_for_lease(&request, &answer, leader)
-                && (self.is_lease_over().await || leader == ended && self.group.has_ended(ended).await);
+                && (last_contact(&self.raft).await.is_some_and(|contact| self.is_lease_over(&contact))
+                    || leader == ended && self.group.has_ended(ended).await);
         Ok(VoteResponse { vote_granted: granted, ..answer })
     }
 
-    /// Answers a request for a vote.
-    pub(super) async fn vote(&self, mut request: VoteRequest) -> Result<VoteResponse, RaftError<HubRaft>> {
-        // A hub that has no leader, or an older version, stands without setting this.
-        request.leadership_transfer = request.leadership_transfer || self.is_lease_over().await;
+    /// Answers a request for a vote. With `is_transfer`, the candidate says that the leader's lease need not be waited for.
+    pub(super) async fn vote(
+        &self,
+        mut request: VoteRequest,
+        is_transfer: bool,
+    ) -> Result<VoteResponse, RaftError<HubRaft>> {
+        // A hub that has no leader, or an older version, stands without setting `is_transfer`.
+        if let Some(contact) = last_contact(&self.raft).await
+            && (is_transfer || self.is_lease_over(&contact))
+        {
+            // openraft sets a lease aside only if the request names the vote that holds it. The wire does not carry that vote,
+            // so a late request can end a newer lease. That costs an election at worst, because no read relies on a lease.
+            request.leadership_transfer_from = Some(contact.vote);
+        }
         self.raft.vote(request).await
     }
 
     /// Whether this hub has not heard from its leader for a lease, or, if it leads, from a majority.
-    async fn is_lease_over(&self) -> bool {
+    fn is_lease_over(&self, contact: &Contact) -> bool {
+        let lease = self.timing.lease(self.group.rtt());
+        if !self.raft.is_leader() {
+            // openraft begins a lease at each start, for the sake of reads that rely on leases. Hubs have no such reads.
+            return !contact.has_heard_leader || contact.age >= lease;
+        }
         let quorum_acked = self.raft.data_metrics().borrow_watched().last_quorum_acked;
-        let silence = match quorum_acked.filter(|_| self.raft.is_leader()) {
-            // Counted from when the leader sent what was acknowledged.
-            Some(at) => Some(at.elapsed().saturating_sub(self.group.rtt())),
-            None => self.last_contact().await.map(|contact| contact.age),
-        };
-        silence.is_some_and(|silence| silence >= self.timing.lease(self.group.rtt()))
+        // An acknowledgement is dated by when the leader sent its request.
+        let silence = quorum_acked.map_or(contact.age, |at| at.elapsed().saturating_sub(self.group.rtt()));
+        silence >= lease
     }
 }
 

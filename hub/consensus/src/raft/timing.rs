@@ -67,19 +67,25 @@ impl RaftTiming {
             true => self.heartbeat,
             false => self.heartbeat.max(HEARTBEAT_DEADLINE),
         };
-        let lease_ms = millis(self.election.1.max(QUORUM_LEASE));
         Config {
             enable_heartbeat: false,
             enable_elect: false,
             heartbeat_interval: millis(heartbeat_deadline),
             election_timeout_min: millis(self.election.0.max(VOTE_DEADLINE)),
-            election_timeout_max: lease_ms,
-            // A leader that reaches only a minority falls silent, so that its followers can vote for a hub that reaches more.
-            quorum_loss_probe_interval: (!breakage::is_on(Breakage::NoQuorumProbe))
-                .then_some(lease_ms.saturating_mul(2)),
+            election_timeout_max: millis(self.election.1.max(QUORUM_LEASE)),
             ..Config::default()
         }
     }
+}
+
+/// Whether a leader that no majority has answered for `silence` holds its heartbeats back.
+///
+/// It does so when its lease ends, so that the followers that it still reaches can vote for a hub that reaches more. Then it takes turns:
+/// it is quiet for two leases, and sends for two.
+pub(super) fn is_quiet(silence: Duration, lease: Duration) -> bool {
+    let Some(overdue) = silence.checked_sub(lease) else { return false };
+    let turn = overdue.as_millis() / (lease.as_millis() * 2);
+    turn.is_multiple_of(2)
 }
 
 #[cfg(test)]
@@ -99,6 +105,15 @@ mod tests {
         };
         assert_eq!([0, 300].map(|rtt| longest_silence_ms(timing(50, 200, 400), rtt)), [799, 1399]);
         assert_eq!([0, 300].map(|rtt| longest_silence_ms(timing(50, 500, 1000), rtt)), [1999, 1999]);
+    }
+
+    #[test]
+    fn a_leader_without_a_majority_is_quiet_in_turns() {
+        for (silence_ms, expected) in
+            [(0, false), (2499, false), (2500, true), (7499, true), (7500, false), (12_500, true)]
+        {
+            assert_eq!(is_quiet(Duration::from_millis(silence_ms), QUORUM_LEASE), expected, "{silence_ms}");
+        }
     }
 
     #[test]

@@ -1,8 +1,8 @@
 //! Spares a new leader the search for the end of each follower's log.
 //!
-//! openraft finds that end by binary search, one round trip a step, and commits nothing until it has: about eight round trips in a
-//! log of 100,000 entries. But each vote names the voter's last entry, which is on its disk. So the probes of that search are
-//! answered here, from the vote, and the first append that is sent already starts at the right entry.
+//! openraft probes for that end, and takes no write until a majority has answered. That costs one round trip, or a binary search if the
+//! follower is behind. But each vote names the voter's last entry, which is on its disk. So the probes are answered here, from the
+//! vote, and the first append that is sent already starts at the right entry.
 
 use std::{
     collections::BTreeMap,
@@ -13,7 +13,7 @@ use loop_raft_store::{
     raft_node::{Append, Appended, VoteRequest, VoteResponse},
     raft_types::{LeaderId, LogId},
 };
-use openraft::raft::StreamAppendError;
+use openraft::raft::{AppendError, ConflictHint};
 use parking_lot::Mutex;
 
 /// Where the logs of the hubs that voted for this one end.
@@ -70,10 +70,16 @@ impl VoterLogs {
         // Once the voter's log has grown, its vote is out of date.
         let last = log.voted_with.filter(|last| log.acked <= Some(*last))?;
         let answer = match probe.prev_log_id {
-            Some(prev) if prev == last => return None,
-            Some(prev) if prev > last => Err(StreamAppendError::Conflict(prev)),
+            // openraft knows the end already, so this is no probe.
+            Some(prev) if prev == last && log.acked == Some(last) => return None,
+            Some(prev) if prev > last => {
+                Err(AppendError::Conflict { log_id: prev, hint: Some(ConflictHint::new(vec![last])) })
+            }
             _ => Ok(Some(probe_end.min(last))),
         };
+        if let Ok(acked) = answer {
+            self.record_ack(voter, log.leader, acked);
+        }
         self.probes_answered.fetch_add(1, Ordering::SeqCst);
         Some(answer)
     }
@@ -117,11 +123,13 @@ mod tests {
     }
 
     #[test]
-    fn probes_are_answered_until_one_starts_at_the_voters_last_entry() {
+    fn probes_are_answered_until_the_leader_knows_the_voters_last_entry() {
         let logs = after_vote(true, log_id(7, 990));
         assert_eq!(logs.answer(2, &probe(8, 500, 300)), Some(Ok(Some(log_id(7, 800)))));
-        assert_eq!(logs.answer(2, &probe(8, 900, 100)), Some(Ok(Some(log_id(7, 990)))));
-        assert_eq!(logs.answer(2, &probe(8, 995, 5)), Some(Err(StreamAppendError::Conflict(log_id(7, 995)))));
+        let hint = Some(ConflictHint::new(vec![log_id(7, 990)]));
+        let conflict = AppendError::Conflict { log_id: log_id(7, 995), hint };
+        assert_eq!(logs.answer(2, &probe(8, 995, 5)), Some(Err(conflict)));
+        assert_eq!(logs.answer(2, &probe(8, 990, 5)), Some(Ok(Some(log_id(7, 990)))));
         assert_eq!(logs.probes_answered(), 3);
         assert_eq!(logs.answer(2, &probe(8, 990, 5)), None);
     }

@@ -197,13 +197,17 @@ async fn admit(cx: &AdminContext, node: v1::HubNode, observer: bool) -> Result<(
     Ok(())
 }
 
-/// The hubs that vote, and whether each has answered this one, which leads, a moment ago.
+/// The hubs that vote, and whether each has answered this one, which leads, a moment ago, and stores its entries.
 fn voters(cx: &AdminContext) -> BTreeMap<u64, bool> {
     let metrics = cx.raft.metrics().borrow_watched().clone();
     let heard = metrics.heartbeat.unwrap_or_default();
+    let report = cx.mesh.group.topology.replication(cx.mesh.group.own_id()).unwrap_or_default();
     let answers = |voter: u64| {
         let at = heard.get(&voter).and_then(Option::as_ref);
-        voter == cx.mesh.group.own_id() || at.is_some_and(|at| at.elapsed() < ALIVE_WITHIN)
+        let has_answered = at.is_some_and(|at| at.elapsed() < ALIVE_WITHIN);
+        // A hub whose disk hangs still answers heartbeats.
+        let stores = report.progress_of(voter).is_none_or(|progress| progress.replicating);
+        voter == cx.mesh.group.own_id() || (has_answered && stores)
     };
     metrics.membership_config.membership().voter_ids().map(|voter| (voter, answers(voter))).collect()
 }
