@@ -205,8 +205,7 @@ pub fn crowded() -> Answer {
 /// again, and 504 where the outcome is open.
 pub fn unserved(error: &CallError) -> Answer {
     if let Some(refusal) = AccessRefusal::of(error) {
-        let is_reused = refusal == AccessRefusal::KeyReused;
-        let status = if is_reused { StatusCode::UNPROCESSABLE_ENTITY } else { StatusCode::FORBIDDEN };
+        let (status, _) = refusal.statuses();
         let mut answer = sentence(status, error.to_string());
         answer.headers_mut().insert("loop-reason", HeaderValue::from_static(refusal.reason()));
         return answer;

@@ -16,7 +16,7 @@ use loop_proto::{
     credentials::SESSION,
     ids::is_session_id,
     session::key_of,
-    sites::allows_origin,
+    sites::{allows_origin, may_embed},
     uploads::{UploadName, Variant},
     v1::Endpoint,
 };
@@ -55,7 +55,7 @@ pub fn newcomer(
         believed.headers.remove(COOKIE);
     }
 
-    let Parsed::Call(call) = shim::parse(&believed, &head, Endpoint::SearchChat, Bytes::new(), env)? else {
+    let Parsed::Call(call) = shim::decode(&believed, &head, Endpoint::SearchChat, Bytes::new(), env)? else {
         return Err(Refusal::NoForum);
     };
     if let Some(page) = foreign {
@@ -70,11 +70,8 @@ pub fn newcomer(
     Ok((Newcomer { session_id, forum, from: counted(head.from) }, call.call))
 }
 
-/// As for the widget, an origin with `http` allows its `https` too.
 fn is_allowed(origin: &HeaderValue, is_listed: impl Fn(&str) -> bool) -> bool {
-    origin
-        .to_str()
-        .is_ok_and(|origin| is_listed(origin) || is_listed(&origin.replacen("https://", "http://", 1)))
+    origin.to_str().is_ok_and(|origin| may_embed(origin, is_listed))
 }
 
 /// Lets pages on any site's origins read an answer that is the same for everybody: its request names no site. `None`: it stays as it is.

@@ -8,13 +8,16 @@ use serde_json::json;
 
 use crate::{
     answer::{self, Answer, in_time},
-    gateway::{CallError, ClientCall, ForumError, Forums, ReviseError},
+    gateway::{
+        CallError, ClientCall, ForumError, Forums, MessageError,
+        write::{Action, Client, Write},
+    },
 };
 
 /// Edits the message `mid` if the call has a `message`; else adds or removes the reaction `emoji`.
-pub async fn revise(forums: &dyn Forums, call: ClientCall, within: Duration) -> Answer {
+pub async fn revise(forums: &dyn Forums, call: &ClientCall, client: Client, within: Duration) -> Answer {
     // A cookie alone would let any page make its visitors' browsers do this.
-    if call.is_foreign {
+    if client.is_foreign {
         return answer::sentence(StatusCode::FORBIDDEN, "name your session in the field ses");
     }
     let params = &call.params;
@@ -23,12 +26,13 @@ pub async fn revise(forums: &dyn Forums, call: ClientCall, within: Duration) -> 
         (None, Some(emoji)) => Some(Revision::React { emoji, is_on: params.non_empty("remove").is_none() }),
         _ => None,
     };
-    let Some(change) = message_id(params.get("mid")).zip(revision) else { return incomplete() };
-    match in_time(forums.revise(call, change, within), within, CallError::Indeterminate).await {
-        Ok(()) => answer::json(StatusCode::OK, "{}"),
-        Err(ReviseError::Forum(ForumError::Unserved(error))) => answer::unserved(&error),
-        Err(ReviseError::Forum(error)) => answer::sentence(StatusCode::FORBIDDEN, error.to_string()),
-        Err(ReviseError::Refused(error)) => answer::sentence(status_of(error), error.to_string()),
+    let Some((id, revision)) = message_id(params.get("mid")).zip(revision) else { return incomplete() };
+    let Some(write) = Write::decode(call, client, Action::Revise(id, revision)) else { return incomplete() };
+    match in_time(forums.submit(write, within), within, CallError::Indeterminate).await {
+        Ok(_) => answer::json(StatusCode::OK, "{}"),
+        Err(MessageError::Forum(ForumError::Unserved(error))) => answer::unserved(&error),
+        Err(MessageError::Revision(error)) => answer::sentence(status_of(error), error.to_string()),
+        Err(error) => answer::sentence(StatusCode::FORBIDDEN, error.to_string()),
     }
 }
 

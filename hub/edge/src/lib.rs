@@ -15,6 +15,7 @@ mod assets;
 mod assist;
 mod base_url;
 mod body;
+mod compat;
 mod config;
 mod conversation;
 mod dashboard;

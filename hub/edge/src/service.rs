@@ -304,7 +304,7 @@ impl Edge {
             Ok(asked) => asked,
             Err(answer) => return simple(answer, label, unread),
         };
-        match shim::parse(parts, head, endpoint, form.bytes.clone(), &*self.env) {
+        match shim::decode(parts, head, endpoint, form.bytes.clone(), &*self.env) {
             Ok(Parsed::Call(call)) => {
                 let label = route::label(Route::Peer(call.reply.endpoint));
                 let forum = call.call.forum;
@@ -316,7 +316,7 @@ impl Edge {
                 {
                     return simple(refusal, label, unread);
                 }
-                let mut answer = self.call(*call).await;
+                let mut answer = self.call(parts, *call).await;
                 if let Some(origins) = origins {
                     sites::limit_framing(&mut answer, &origins);
                     answer = assets::compress_first_visit(answer, parts).await;
@@ -424,9 +424,10 @@ impl Edge {
             Ok(asked) => asked,
             Err(answer) => return simple(answer, label, unread),
         };
-        let answer = match shim::parse(parts, head, Endpoint::HideMessage, form.bytes.clone(), &*self.env) {
+        let answer = match shim::decode(parts, head, Endpoint::HideMessage, form.bytes.clone(), &*self.env) {
             Ok(Parsed::Call(call)) if parts.method == Method::POST => {
-                conversation::revise(&**forums, call.call, self.config.write_within).await
+                let client = shim::client_of(parts, &call.call, &call.reply.session);
+                conversation::revise(&**forums, &call.call, client, self.config.write_within).await
             }
             Ok(_) => conversation::incomplete(),
             Err(refusal) => answer::refused(refusal),
@@ -439,7 +440,7 @@ impl Edge {
         if parts.method != Method::GET {
             return Err(Refusal::Method);
         }
-        match shim::parse(parts, head, Endpoint::SearchChat, Bytes::new(), &*self.env)? {
+        match shim::decode(parts, head, Endpoint::SearchChat, Bytes::new(), &*self.env)? {
             Parsed::Call(call) if call.call.forum.is_some() => Ok(*call),
             _ => Err(Refusal::NoForum),
         }
@@ -477,7 +478,7 @@ impl Edge {
         self.bodies.rewritten(form, pairs).map_err(answer::body_refused)
     }
 
-    async fn call(&self, call: Call) -> Answer {
+    async fn call(&self, parts: &Parts, call: Call) -> Answer {
         let Call { call, door, reply } = call;
         let HttpConfig { read_within: read, write_within: write, download_within: download, .. } =
             self.config;
@@ -485,7 +486,13 @@ impl Edge {
         let origin = NewOrigin::of(&call.request.base_url, &*self.gateway);
         let mut told = match door {
             Door::Read => in_time(self.gateway.read(call, read), read, CallError::Timeout).await,
-            Door::Write => in_time(self.gateway.write(call, write), write, CallError::Indeterminate).await,
+            Door::Write => {
+                let submitted = match shim::write_of(parts, &call, &reply.session) {
+                    Ok(typed) => self.gateway.submit_and_show(typed, call, write),
+                    Err(refusal) => return answer::refused(refusal),
+                };
+                in_time(submitted, write, CallError::Indeterminate).await
+            }
             Door::Account => return self.account(call, reply).await,
             Door::Download => {
                 in_time(self.gateway.download(call, download), download, CallError::Timeout).await

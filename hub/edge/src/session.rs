@@ -17,6 +17,7 @@ use loop_proto::{
 };
 
 use super::environment::Environment;
+use crate::gateway::write::SessionKind;
 
 /// Length of a minted id, PHP's own: 26 characters of 5 bits.
 const MINTED_LEN: usize = 26;
@@ -85,6 +86,23 @@ impl Session {
         match cookies.next_of(id) {
             Some(next) => Self::new(next, true, true),
             None => Self::new(id, ses.is_some() || cookie.is_none(), true),
+        }
+    }
+
+    /// Returns the session with this id, or a new one if the id is empty or malformed.
+    pub(crate) fn named_or_new(id: &str, env: &dyn Environment) -> Self {
+        match legal(id.as_bytes()) {
+            Some(id) => Self::new(id, false, true),
+            None => Self::new(SessionSecret::new(&mint(env)), false, false),
+        }
+    }
+
+    /// Returns how the client has come by this session.
+    pub(crate) fn kind(&self) -> SessionKind {
+        match (self.given, self.is_weak()) {
+            (false, _) => SessionKind::Unnamed,
+            (true, true) => SessionKind::Weak,
+            (true, false) => SessionKind::Named,
         }
     }
 

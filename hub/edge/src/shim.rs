@@ -32,6 +32,7 @@ use loop_proto::{
     v1::{self, Endpoint},
 };
 
+pub use super::compat::parse;
 use super::{
     base_url::{self, BadHost},
     environment::Environment,
@@ -41,10 +42,16 @@ use super::{
     sender,
     session::{Cookies, Session},
 };
-use crate::gateway::{ClientCall, Opening};
+use crate::gateway::{
+    ClientCall, Opening,
+    write::{Action, Client, Write},
+};
 
 /// Longest header value passed on to a peer, bytes; longer ones are left out.
 const PASSED_ON_BYTES_MAX: usize = 4 * 1024;
+
+/// The most bytes in the encoded form of a write. The log takes 256 KiB, which includes the request's cookie and base URL.
+const LOGGED_BYTES_MAX: usize = 240 * 1024;
 
 /// What the shim has to know besides the request.
 #[derive(Clone, Debug)]
@@ -211,7 +218,7 @@ pub fn cookies(headers: &HeaderMap) -> Cookies<'_> {
 }
 
 /// Turns a request to `endpoint` into a call. `form` is the body of a POST, else empty.
-pub fn parse(
+pub(crate) fn decode(
     parts: &Parts,
     head: &Head<'_>,
     endpoint: Endpoint,
@@ -267,9 +274,6 @@ pub fn parse(
         request,
         params,
     };
-    if door == Door::Write {
-        call.note_client(sender::foreign_origin(&parts.headers, &head.base_url).as_deref(), !session.given);
-    }
     if session.is_weak() {
         call.note_weak_session();
     }
@@ -279,6 +283,36 @@ pub fn parse(
     // A removal that removes nothing needs no peer to say so.
     let removes_nothing = endpoint == Endpoint::HideMessage && door != Door::Write;
     Ok(if removes_nothing { Parsed::Nothing(call) } else { Parsed::Call(call) })
+}
+
+/// Returns who has sent a call.
+pub(crate) fn client_of(parts: &Parts, call: &ClientCall, session: &Session) -> Client {
+    let origin = sender::foreign_origin(&parts.headers, &call.request.base_url);
+    Client::decode(call, session.kind(), origin)
+}
+
+/// Converts a call that posts or deletes into its write.
+pub(crate) fn write_of(parts: &Parts, call: &ClientCall, session: &Session) -> Result<Write, Refusal> {
+    let client = client_of(parts, call, session);
+    let write = Action::decode(call)
+        .and_then(|action| Write::decode(call, client, action))
+        .ok_or(Refusal::NoForum)?;
+
+    // A malformed request can triple when it is encoded, because each stray `%` is escaped.
+    let sent = call.request.query.len() + call.request.form.len();
+    if 3 * sent > LOGGED_BYTES_MAX {
+        let length = write.encode().0.form.len();
+        if length > LOGGED_BYTES_MAX {
+            return Err(FieldError::TooLong {
+                field: "request",
+                length,
+                unit: "bytes",
+                limit: LOGGED_BYTES_MAX,
+            }
+            .into());
+        }
+    }
+    Ok(write)
 }
 
 fn named_in_answer(endpoint: Endpoint, session: &Session, cookies: &Cookies<'_>) -> String {

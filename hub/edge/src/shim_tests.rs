@@ -511,3 +511,46 @@ fn a_commit_in_which_there_is_nothing_to_be_seen_writes_nothing() {
     assert_eq!(call(&format!("{commit}%27%27")).door, Door::Write);
     assert_eq!(call(&format!("{commit}&typing=on")).door, Door::Write);
 }
+
+const POST: &str = "/index.php?action=ssshout&cs=21633478&passcode=tea&message=hello";
+
+#[test]
+fn a_write_takes_the_facts_about_its_client_from_headers_and_not_from_parameters() {
+    use crate::gateway::write::SessionKind::{Named, Unnamed, Weak};
+    for (session, kind) in [("e9kk7qp45o5r85vr5bkrfr6ran", Named), ("1", Weak), ("", Unnamed)] {
+        let url = format!("{POST}&ses={session}&loop-origin=&loop-sessionless=1");
+        let parts = request("GET", &url, &[("origin", "https://example.org")]);
+        let head = head(&parts, &rules()).unwrap();
+        let Ok(Parsed::Call(sent)) = decode(&parts, &head, Endpoint::Index, Bytes::new(), &env()) else {
+            panic!("{url}")
+        };
+        let Ok(Parsed::Call(released)) = parsed(&parts, "", &env()) else { panic!("{url}") };
+        let write = write_of(&parts, &sent.call, &sent.reply.session).unwrap();
+        for client in [write.client, released.call.to_write().unwrap().client] {
+            assert_eq!(client.session_kind, kind);
+            assert_eq!(client.foreign_origin.as_deref(), Some("https://example.org"));
+        }
+    }
+}
+
+#[test]
+fn a_write_is_refused_if_its_encoded_form_does_not_fit_into_the_log() {
+    for (character, is_accepted) in [("+", true), ("%", false)] {
+        let long = character.repeat(45_000);
+        let sent = call_with("POST", POST, &[], &format!("lat={long}&lon={long}"));
+        let write = write_of(&request("POST", POST, &[]), &sent.call, &sent.reply.session);
+        assert_eq!(write.is_ok(), is_accepted);
+    }
+}
+
+#[test]
+fn a_peer_reads_each_field_of_a_logged_form_as_the_hub_has_drafted_it() {
+    let every_byte = php_params::encode(&(0..=u8::MAX).collect::<Vec<_>>());
+    let sent = call(&format!("{POST}&message=%2541{every_byte}&lat={every_byte}&passcode={every_byte}")).call;
+    let (logged, drafted) = sent.to_write().unwrap().encode();
+    let read = Params::parse(&logged.query, &logged.form, Limits::default()).unwrap();
+    for field in ["message", "lat", "passcode"] {
+        assert_eq!(read.get(field), drafted.get(field), "{field}");
+        assert_eq!(read.text(field), sent.params.text(field), "{field}");
+    }
+}

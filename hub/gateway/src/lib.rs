@@ -1,14 +1,19 @@
 //! The doors between the edge and the cluster, for browsers and for programs. Owns what a client call is, once it has been validated.
 //! Never knows HTTP syntax, nor how a call is served.
 
+mod call;
 pub mod chat_admin;
+mod compat;
 pub mod desk;
 mod errors;
+mod form;
 mod invitation;
 mod messages;
 mod refusal;
 #[doc(hidden)]
 pub mod setup;
+#[doc(hidden)]
+pub mod write;
 
 use std::{net::IpAddr, time::Duration};
 
@@ -16,16 +21,12 @@ use bytes::Bytes;
 use futures::{future::BoxFuture, stream::BoxStream};
 use loop_atomjump::{Answer, find::Wanted, options::Outcome, post::Post};
 use loop_proto::{
-    bots::BotToken,
-    content::ContentHash,
-    ids::{ForumKey, MessageId, RequestId},
-    php_params::Params,
-    session::IdempotencyKey,
-    uploads::UploadName,
-    v1,
+    bots::BotToken, content::ContentHash, ids::MessageId, session::IdempotencyKey, uploads::UploadName, v1,
 };
 
+use self::write::Write;
 pub use self::{
+    call::{ClientCall, Opening},
     errors::{CallError, ForumError, ReviseError, UploadError},
     invitation::Invitation,
     messages::{
@@ -36,85 +37,6 @@ pub use self::{
 
 /// How long a client waits for a write by default, before it is told that the write is pending.
 pub const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// One validated call of a client.
-#[derive(Clone, Debug)]
-pub struct ClientCall {
-    /// The forum it is routed by; `None` when it names none.
-    pub forum: Option<ForumKey>,
-    /// The same for every re-send of the same commit; random for everything else.
-    pub request_id: RequestId,
-    /// The client's address.
-    pub from: IpAddr,
-    /// A page of another site, or a message that somebody has looked at, may have had the browser send it. Only told of what changes a
-    /// forum.
-    pub is_foreign: bool,
-    /// What hubs and peers are told of it, query and form only if it writes. Its session is known by its key, and nothing tells the id.
-    pub request: v1::ClientRequest,
-    /// Its parameters, read already.
-    pub params: Params,
-    /// Whether it takes a message id: a write without a usable `shout_id`.
-    pub creates_message: bool,
-    /// The message it goes on with, if it names one.
-    pub named_message: Option<MessageId>,
-    /// With which row the forum is opened if nobody has opened it yet; `None`: it is not.
-    pub opens: Option<Opening>,
-}
-
-/// The edge sets these two parameters of each write, over whatever the client has sent for them.
-const ORIGIN: &str = "loop-origin";
-const SESSIONLESS: &str = "loop-sessionless";
-/// A client that sets this one by itself only gets refused.
-const WEAK_SESSION: &str = "loop-weak-session";
-
-impl ClientCall {
-    /// Notes what only HTTP's headers tell of a write. Parameters are not logged, so it reaches no peer.
-    pub fn note_client(&mut self, foreign_origin: Option<&str>, is_sessionless: bool) {
-        self.params.set(ORIGIN, foreign_origin.unwrap_or_default().as_bytes());
-        self.params.set(SESSIONLESS, if is_sessionless { b"1" } else { b"" });
-    }
-
-    /// The origin of the page that has made a browser send it, or `null`; `None` for this server's pages, and for programs.
-    pub fn foreign_origin(&self) -> Option<&str> {
-        self.params.non_empty(ORIGIN).map(|origin| std::str::from_utf8(origin).unwrap_or("null"))
-    }
-
-    /// Whether the client has named no session.
-    pub fn is_sessionless(&self) -> bool {
-        self.params.non_empty(SESSIONLESS).is_some()
-    }
-
-    /// Notes that others could guess the session's id, which only the edge sees.
-    pub fn note_weak_session(&mut self) {
-        self.params.set(WEAK_SESSION, b"1");
-    }
-
-    /// Whether that was noted.
-    pub fn has_weak_session(&self) -> bool {
-        self.params.has(WEAK_SESSION)
-    }
-
-    /// Leads the call to another forum.
-    pub fn set_forum(&mut self, name: &str) {
-        self.forum = Some(ForumKey::of_name(name.as_bytes()));
-        self.params.forget(|field, _| field == b"uniqueFeedbackId");
-        self.params.set("passcode", name.as_bytes());
-        // Only a write has its form in its request.
-        if !self.request.form.is_empty() || !self.request.query.is_empty() {
-            loop_atomjump::post::set_forum(&mut self.request, name);
-        }
-        if let Some(opening) = &mut self.opens {
-            opening.name = name.to_owned().into();
-        }
-    }
-
-    /// The forum's name, unless an operator has addressed it by its key.
-    pub fn forum_name(&self) -> Option<&[u8]> {
-        let names =
-            ["passcode", "uniqueFeedbackId"].into_iter().filter_map(|field| self.params.non_empty(field));
-        names.into_iter().find(|name| Some(ForumKey::of_name(name)) == self.forum)
-    }
-}
 
 /// A request about a site, and who makes it.
 #[derive(Clone)]
@@ -173,15 +95,6 @@ impl SiteError {
             Self::Unserved(_) => tonic::Code::Unavailable,
         }
     }
-}
-
-/// What a new forum's row is made of.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Opening {
-    /// Its name. A secret: only the title made of it is kept.
-    pub name: Bytes,
-    /// The `general` parameter, which may say when it decays.
-    pub general: Bytes,
 }
 
 /// What came of a call about who somebody is.
@@ -268,6 +181,19 @@ pub enum Change {
 pub trait Gateway: Send + Sync + 'static {
     /// Appends the call to the log, has it executed and answers once its facts are committed.
     fn write(&self, call: ClientCall, within: Duration) -> BoxFuture<'_, Result<Answer, CallError>>;
+
+    /// Commits a write that has come by a PHP route. `call` only says how the forum is shown afterwards.
+    /// The edge calls this method, and its default serves implementations that know only [`Self::write`].
+    #[doc(hidden)]
+    fn submit_and_show(
+        &self,
+        write: Write,
+        mut call: ClientCall,
+        within: Duration,
+    ) -> BoxFuture<'_, Result<Answer, CallError>> {
+        call.note(&write.client);
+        self.write(call, within)
+    }
 
     /// Answers from rows that hold everything acknowledged before the call.
     fn read(&self, call: ClientCall, within: Duration) -> BoxFuture<'_, Result<Answer, CallError>>;
@@ -409,6 +335,13 @@ pub type Followed = BoxStream<'static, Result<v1::WatchEvent, ForumError>>;
 
 /// Forums as programs use them: what they ask is what browsers ask, and what they are told are values. Implemented by the hub.
 pub trait Forums: Send + Sync + 'static {
+    /// Commits a write, and says what has become of it.
+    /// The edge calls this method for each kind of write, and its default serves implementations that know only the others.
+    #[doc(hidden)]
+    fn submit(&self, write: Write, within: Duration) -> BoxFuture<'_, Result<Sent, MessageError>> {
+        Box::pin(write.submit_as_call(self, within))
+    }
+
     /// Has a message written, and says which one it is once it is committed.
     fn post(&self, call: ClientCall, within: Duration) -> BoxFuture<'_, Result<MessageId, ForumError>>;
 
@@ -579,9 +512,9 @@ pub trait Forums: Send + Sync + 'static {
         true
     }
 
-    /// Finds the warning for a post, whose recipient may be 0. Call this before the post, and await it afterwards.
+    /// Finds the warning for a post. Call this before the post, and await it afterwards.
     #[doc(hidden)]
-    fn post_warning(&self, _: &ClientCall, _to: u32, _: Duration) -> BoxFuture<'_, Option<PostWarning>> {
+    fn post_warning(&self, _: &Write, _: Duration) -> BoxFuture<'_, Option<PostWarning>> {
         Box::pin(async { None })
     }
 

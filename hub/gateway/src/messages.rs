@@ -8,12 +8,14 @@ use std::{
 
 use bytes::Bytes;
 use futures::stream::BoxStream;
+use loop_atomjump::RevisionError;
 use loop_proto::{
     ids::{ForumId, MessageId},
+    sites::Denial,
     v1,
 };
 
-use crate::errors::{CallError, ForumError};
+use crate::errors::{CallError, ForumError, ReviseError};
 
 /// Begins the `msg_id` of a typed post with an idempotency key. The rest is a hash of what its request id does not cover. A receipt echoes
 /// the `msg_id`, so it tells a repeat from another post with the same key and text.
@@ -35,6 +37,19 @@ pub enum MessageError {
     /// As for any call in a forum.
     #[error(transparent)]
     Forum(#[from] ForumError),
+    /// The message cannot take an edit or a reaction.
+    #[doc(hidden)]
+    #[error(transparent)]
+    Revision(RevisionError),
+}
+
+impl From<ReviseError> for MessageError {
+    fn from(error: ReviseError) -> Self {
+        match error {
+            ReviseError::Refused(error) => Self::Revision(error),
+            ReviseError::Forum(error) => Self::Forum(error),
+        }
+    }
 }
 
 impl From<CallError> for MessageError {
@@ -53,6 +68,21 @@ pub enum Sent {
     Held,
     /// It is a typing notice that nobody is shown.
     Ignored,
+    /// The write was no post, and is committed.
+    #[doc(hidden)]
+    Done,
+}
+
+impl Sent {
+    /// Returns the message's id, for interfaces that report every other outcome as an error.
+    #[doc(hidden)]
+    pub fn published(self) -> Result<MessageId, ForumError> {
+        match self {
+            Self::Published(id) => Ok(id),
+            Self::Held => Err(CallError::from(Denial::Held).into()),
+            Self::Ignored | Self::Done => Err(ForumError::ReadOnly),
+        }
+    }
 }
 
 /// A position among a forum's messages.

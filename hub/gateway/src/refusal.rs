@@ -1,5 +1,8 @@
 //! Final refusals. Most of them keep something private from becoming public.
 
+use http::StatusCode;
+use tonic::Code;
+
 use crate::errors::CallError;
 
 /// Why a call is refused for good. Programs match on all variants of [`CallError`], so it travels as the text of [`CallError::NotNow`].
@@ -23,13 +26,34 @@ pub enum AccessRefusal {
 }
 
 impl AccessRefusal {
+    const ALL: [Self; 7] = [
+        Self::Closed,
+        Self::UnknownSite,
+        Self::MistypedSite,
+        Self::WeakSession,
+        Self::PrivateReply,
+        Self::Hidden,
+        Self::KeyReused,
+    ];
+
     /// The refusal that an error carries.
     pub fn of(error: &CallError) -> Option<Self> {
-        use AccessRefusal::{
-            Closed, Hidden, KeyReused, MistypedSite, PrivateReply, UnknownSite, WeakSession,
-        };
-        let all = [Closed, UnknownSite, MistypedSite, WeakSession, PrivateReply, Hidden, KeyReused];
-        all.into_iter().find(|refusal| CallError::from(*refusal) == *error)
+        Self::ALL.into_iter().find(|refusal| CallError::from(*refusal) == *error)
+    }
+
+    /// Returns a refusal that has this reason.
+    #[doc(hidden)]
+    pub fn of_reason(reason: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|refusal| refusal.reason() == reason)
+    }
+
+    /// Returns its status in HTTP and in gRPC. A reused key is a mistake in the request, and not a lack of rights.
+    #[doc(hidden)]
+    pub const fn statuses(self) -> (StatusCode, Code) {
+        match self {
+            Self::KeyReused => (StatusCode::UNPROCESSABLE_ENTITY, Code::InvalidArgument),
+            _ => (StatusCode::FORBIDDEN, Code::PermissionDenied),
+        }
     }
 
     /// One word for programs, as `forum.proto` lists them.

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use loop_atomjump::{Revision, Unread, find::Wanted, options::Outcome, post::Post};
+use loop_atomjump::{Unread, find::Wanted, options::Outcome};
 use loop_hub_chat::sites::Sites;
 use loop_hub_edge::gateway::{
     AccessRefusal, CallError, ClientCall, EventCursor, Events, Followed, ForumError, Forums, Gateway,
-    Identified, MessageError, PostWarning, ReviseError, Sent, SiteCall, SiteError, Span,
+    Identified, MessageError, PostWarning, Sent, SiteCall, SiteError, Span, write::Write,
 };
 use loop_proto::{
     bots::BotToken,
@@ -33,6 +33,14 @@ impl HubGateway {
 }
 
 impl Forums for HubGateway {
+    fn submit(&self, write: Write, within: Duration) -> BoxFuture<'_, Result<Sent, MessageError>> {
+        Box::pin(async move {
+            self.limits.charge(&write)?;
+            self.calls.submit(write, Instant::now() + within).await
+        })
+    }
+
+    // The released trait requires `post` and `hide`, but the edge calls `submit`.
     fn post(&self, mut call: ClientCall, within: Duration) -> BoxFuture<'_, Result<MessageId, ForumError>> {
         Box::pin(async move {
             self.limits.write(&call)?;
@@ -82,21 +90,6 @@ impl Forums for HubGateway {
         })
     }
 
-    fn revise(
-        &self,
-        mut call: ClientCall,
-        change: (MessageId, Revision),
-        within: Duration,
-    ) -> BoxFuture<'_, Result<(), ReviseError>> {
-        Box::pin(async move {
-            // It writes the whole message again, which a peer may have to send first.
-            self.limits.write(&ClientCall { creates_message: true, ..call.clone() })?;
-            self.limits.read_of_peers(&call)?;
-            let deadline = self.route(&mut call, within).await?;
-            self.calls.revise(call, change, deadline).await
-        })
-    }
-
     fn unread(
         &self,
         call: ClientCall,
@@ -112,24 +105,6 @@ impl Forums for HubGateway {
             let deadline = self.route(&mut counted, within).await?;
             let may_ask = move || self.limits.read_of_peers(&call).is_ok();
             self.calls.unread(counted, marker, may_ask, deadline).await
-        })
-    }
-
-    fn send(&self, call: ClientCall, within: Duration) -> BoxFuture<'_, Result<Sent, MessageError>> {
-        let post = Post::from_form(&call.params);
-        self.send_post(call, post, within)
-    }
-
-    fn send_post(
-        &self,
-        mut call: ClientCall,
-        post: Post,
-        within: Duration,
-    ) -> BoxFuture<'_, Result<Sent, MessageError>> {
-        Box::pin(async move {
-            self.limits.write(&call)?;
-            let deadline = self.route(&mut call, within).await?;
-            self.calls.send_post(call, post, deadline).await
         })
     }
 
@@ -169,19 +144,6 @@ impl Forums for HubGateway {
             self.limits.read_of_peers(&call)?;
             let deadline = self.route(&mut call, within).await?;
             self.calls.get(call, id, deadline).await
-        })
-    }
-
-    fn delete(
-        &self,
-        mut call: ClientCall,
-        id: MessageId,
-        within: Duration,
-    ) -> BoxFuture<'_, Result<(), MessageError>> {
-        Box::pin(async move {
-            self.limits.write(&call)?;
-            let deadline = self.route(&mut call, within).await?;
-            self.calls.delete(call, id, deadline).await
         })
     }
 
@@ -278,13 +240,8 @@ impl Forums for HubGateway {
         self.calls.allows_weak_session(call)
     }
 
-    fn post_warning(
-        &self,
-        call: &ClientCall,
-        to: u32,
-        within: Duration,
-    ) -> BoxFuture<'_, Option<PostWarning>> {
-        self.calls.post_warning(call, to, Instant::now() + within)
+    fn post_warning(&self, write: &Write, within: Duration) -> BoxFuture<'_, Option<PostWarning>> {
+        self.calls.post_warning(write, Instant::now() + within)
     }
 
     fn manage_account(&self, call: ClientCall, within: Duration) -> BoxFuture<'_, Result<(), SiteError>> {

@@ -14,7 +14,7 @@ use loop_hub_chat::{
 use loop_hub_consensus::log::AgreedLog;
 use loop_hub_edge::gateway::{
     CallError, Change, ClientCall, FollowedLink, Gateway, Identified, Invitation, LinkOutcome, Published,
-    UploadError,
+    UploadError, write::Write,
 };
 use loop_hub_fleet::{
     content::{Content, file_at},
@@ -91,6 +91,19 @@ impl HubGateway {
 }
 
 impl Gateway for HubGateway {
+    fn submit_and_show(
+        &self,
+        write: Write,
+        call: ClientCall,
+        within: Duration,
+    ) -> BoxFuture<'_, Result<Answer, CallError>> {
+        Box::pin(async move {
+            self.limits.charge(&write)?;
+            self.calls.submit_and_show(write, call, Instant::now() + within).await
+        })
+    }
+
+    // The released trait requires this method, but the edge calls `submit_and_show`.
     fn write(&self, mut call: ClientCall, within: Duration) -> BoxFuture<'_, Result<Answer, CallError>> {
         Box::pin(async move {
             self.limits.write(&call)?;

@@ -65,6 +65,13 @@ impl Call {
         self.request.now_s = now.seconds();
     }
 
+    /// Replaces the ids that the log is expected to give, so that a write can be drafted again without being decoded again.
+    #[doc(hidden)]
+    pub fn set_given(&mut self, given: Given) {
+        self.message_id = given.message_id;
+        self.open_message = given.open_message;
+    }
+
     /// Whether a page of older messages begins with the one that it names, as for a quote.
     pub fn is_inclusive(&self) -> bool {
         self.request.params.non_empty("inclusive").is_some()

@@ -1,12 +1,9 @@
 //! Refuses what people send that could not be kept as it is. Every way in asks here, so all have the same limits.
 
-use loop_proto::{
-    php_params::{self, Params},
-    v1::Endpoint,
-};
+use loop_proto::{php_params::Params, v1::Endpoint};
 
 use crate::{
-    endpoints::shout::{MESSAGE_CHARS_KEPT, NAME_CHARS_MAX},
+    endpoints::shout::{MESSAGE_CHARS_KEPT, NAME_CHARS_MAX, given_name},
     new_rows::TITLE_CHARS_MAX,
     normalize,
 };
@@ -36,40 +33,35 @@ pub enum FieldError {
 
 /// Checks the text of a new or an edited message.
 pub(crate) fn check_message(text: &str) -> Result<(), FieldError> {
-    match text.chars().count() {
-        ..=MESSAGE_CHARS_KEPT => Ok(()),
-        length => Err(FieldError::TooLong {
-            field: "message",
-            length,
-            unit: "characters",
-            limit: MESSAGE_CHARS_KEPT,
-        }),
-    }
+    check_chars("message", text, MESSAGE_CHARS_KEPT)
+}
+
+/// Checks the name of an author.
+pub(crate) fn check_name(name: &str) -> Result<(), FieldError> {
+    check_chars("name", name, NAME_CHARS_MAX)
+}
+
+fn check_chars(field: &'static str, text: &str, limit: usize) -> Result<(), FieldError> {
+    within(field, text.chars().count(), "characters", limit)
+}
+
+fn within(field: &'static str, length: usize, unit: &'static str, limit: usize) -> Result<(), FieldError> {
+    if length <= limit { Ok(()) } else { Err(FieldError::TooLong { field, length, unit, limit }) }
 }
 
 /// Checks the fields that a request to this endpoint would have stored.
 pub fn check_fields(endpoint: Endpoint, params: &Params) -> Result<(), FieldError> {
     let text = |name| params.text(name).unwrap_or_default();
-    let within = |field, length, unit, limit| match length <= limit {
-        true => Ok(()),
-        false => Err(FieldError::TooLong { field, length, unit, limit }),
-    };
-    let chars = |field, text: &str, limit| within(field, text.chars().count(), "characters", limit);
     match endpoint {
         Endpoint::Shout => {
-            // AtomJump's page encodes the name twice.
-            chars(
-                "name",
-                &php_params::text(&php_params::decode(params.get("your_name").unwrap_or_default())),
-                NAME_CHARS_MAX,
-            )?;
+            check_name(&given_name(params))?;
             // What is being typed is not stored.
             let is_typing = params.get("typing") == Some(b"on");
             if is_typing { Ok(()) } else { check_message(&text("message")) }
         }
         Endpoint::Confirm => {
-            chars("name", &text("your-name-opt"), NAME_CHARS_MAX)?;
-            chars("title", &text("setforumtitle"), TITLE_CHARS_MAX)?;
+            check_name(&text("your-name-opt"))?;
+            check_chars("title", &text("setforumtitle"), TITLE_CHARS_MAX)?;
             for name in ["newpd", "setforumpassword"] {
                 within("password", text(name).len(), "bytes", PASSWORD_BYTES_MAX)?;
             }

@@ -63,6 +63,11 @@ fn interfaces_of_every_release_still_work() {
 }
 
 #[test]
+fn writes_keep_their_request_ids_and_logged_forms() {
+    run("logged_writes.py", &[]);
+}
+
+#[test]
 fn every_row_of_every_release_becomes_a_message_and_the_same_row_again() {
     let releases = repository().join("sim-tests/e2e/releases");
     let listed = std::fs::read_to_string(releases.join("releases.txt")).unwrap();

@@ -12,4 +12,4 @@ pub(crate) use grant::Grant;
 pub(crate) use names::is_mistyped_site;
 pub(crate) use replies::{Original, is_shared_with, recipient_of_reply};
 pub(crate) use resumption::{Resumed, Way, can_resume, pass_of, read_pass};
-pub(crate) use routing::{check_route, forum_of_recipient, own_forum};
+pub(crate) use routing::{Route, check_route, forum_of_recipient, own_forum};

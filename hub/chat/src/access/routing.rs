@@ -3,38 +3,48 @@
 use std::sync::Arc;
 
 use loop_atomjump::post::Recipient;
-use loop_hub_gateway::{AccessRefusal, ClientCall};
+use loop_hub_gateway::{AccessRefusal, write::Write};
 use loop_proto::{
-    credentials::SITE,
     ids::{ForumKey, HubTime},
     sites::Scope,
     v1::Endpoint,
 };
 use loop_raft_store::machine::{Exclusion, HubState, Principal, sites::SiteRole};
 
-/// Refuses what only the name of a call's forum, or the site that it states, can tell. `named` is the site whose id begins that name.
-pub(crate) fn check_route(
-    state: &HubState,
-    call: &ClientCall,
-    named: Option<Scope>,
-    now: HubTime,
-) -> Result<(), AccessRefusal> {
+/// The facts by which a read or a write is routed.
+pub(crate) struct Route<'a> {
+    pub endpoint: Endpoint,
+    /// The key of the client's session. Routing replaces it for a guest who has resumed a conversation.
+    pub session_id: &'a mut String,
+    pub has_weak_session: bool,
+    pub forum: ForumKey,
+    /// The site whose id begins the forum's name.
+    pub named_site: Option<Scope>,
+    /// The id of the site in which the client expects the forum to be.
+    pub stated_site: Option<&'a [u8]>,
+}
+
+/// Refuses what only the name of a call's forum, or the site that it states, can tell.
+pub(crate) fn check_route(state: &HubState, route: &Route<'_>, now: HubTime) -> Result<(), AccessRefusal> {
     use Endpoint::{ChatPage, ClearPass, ClearPassPhone, Confirm, LoggedStatus, Logout, Session};
     // These have no messages. The page must load to say that it is closed, and its owner must be able to log in.
-    let is_exempt = matches!(
-        call.request.endpoint(),
+    if matches!(
+        route.endpoint,
         ChatPage | ClearPass | ClearPassPhone | Confirm | LoggedStatus | Logout | Session
-    );
-    let Some(key) = call.forum.filter(|_| !is_exempt) else { return Ok(()) };
-    let (sites, session_id) = (state.sites(), &call.request.session_id);
+    ) {
+        return Ok(());
+    }
+    let Route { forum: key, named_site: named, .. } = *route;
+    let session_id = route.session_id.as_str();
+    let sites = state.sites();
     let joined = sites.of_forum(key);
     let site = joined.or_else(|| named.filter(|site| sites.site(*site).is_some()));
 
-    if call.params.get(SITE).is_some_and(|stated| site.is_none_or(|site| site.0 != stated)) {
+    if route.stated_site.is_some_and(|stated| site.is_none_or(|site| site.0 != stated)) {
         return Err(AccessRefusal::UnknownSite);
     }
     if site.is_some_and(|site| {
-        sites.is_desk(site) && call.has_weak_session() && !state.is_of_team(site, session_id)
+        sites.is_desk(site) && route.has_weak_session && !state.is_of_team(site, session_id)
     }) {
         return Err(AccessRefusal::WeakSession);
     }
@@ -69,18 +79,15 @@ pub(crate) fn own_forum(
 }
 
 /// Where a message of a desk's team must go for the visitor whom it names. They would see it nowhere else.
-pub(crate) fn forum_of_recipient(
-    state: &HubState,
-    call: &ClientCall,
-    recipient: Recipient,
-) -> Option<String> {
-    let (sites, site) = (state.sites(), Scope::of_prefix(call.forum_name()?)?);
+pub(crate) fn forum_of_recipient(state: &HubState, write: &Write) -> Option<String> {
+    let Recipient::User(user) = write.post()?.recipient else { return None };
+    let site = Scope::of_prefix(write.forum.name.as_deref()?)?;
+    let sites = state.sites();
     let desk =
-        sites.site(site).filter(|desk| desk.desk && state.is_of_team(site, &call.request.session_id))?;
-    let Recipient::User(user) = recipient else { return None };
+        sites.site(site).filter(|desk| desk.desk && state.is_of_team(site, &write.client.session_id))?;
     // The team may still know them as the guest that they were.
-    let named = call.forum.and_then(|key| sites.conversation(site, user, key));
+    let named = sites.conversation(site, user, write.forum.key);
     let user = named.map_or_else(|| sites.successor(site, user), |named| sites.holder(site, named));
-    let forum = state.forum_of_visitor(site, user, call.forum);
+    let forum = state.forum_of_visitor(site, user, Some(write.forum.key));
     forum.filter(|_| SiteRole::of(desk, user) == SiteRole::Visitor).map(str::to_owned)
 }

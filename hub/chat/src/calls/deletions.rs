@@ -1,30 +1,62 @@
 //! What comes before and after a peer deletes one message for its author or a moderator.
 
-use loop_hub_gateway::{CallError, ClientCall};
-use loop_proto::{ids::ForumId, sites::Scope};
+use loop_atomjump::Message;
+use loop_hub_gateway::{CallError, MessageError, write::Write};
+use loop_proto::{
+    ids::{ForumId, MessageId},
+    sites::Scope,
+};
 use loop_raft_store::machine::HubState;
 use tokio::time::Instant;
 
-use super::{parts::Calls, screen::ROWS_WITHIN};
+use super::{
+    messages::{NO_MESSAGE, Reader},
+    parts::Calls,
+    screen::ROWS_WITHIN,
+};
 use crate::{access::Grant, windows::DAMAGED};
 
 const NOT_DELETABLE: CallError =
     CallError::NotNow("this message cannot be deleted before the forum is repaired: try again later");
 
 impl Calls {
+    /// Deletes a message, or refuses if it does not exist or the client is neither its author nor a moderator.
+    pub(super) async fn delete_strictly(
+        &self,
+        write: &mut Write,
+        id: MessageId,
+        deadline: Instant,
+    ) -> Result<(), MessageError> {
+        self.log.fresh(deadline).await.map_err(CallError::from)?;
+        let forum = self.target_of(write).ok_or(NO_MESSAGE)?;
+        let session_id = &write.client.session_id;
+        if self.log.read(|state| state.moderates(session_id, forum)) {
+            // Moderators also delete private messages that were reported to them.
+            let row = self.windows.row(Grant::of_hub(forum), id.get(), deadline).await?;
+            row.filter(|row| row.active).ok_or(NO_MESSAGE)?;
+        } else {
+            let user = self.log.read(|state| state.user_of(session_id));
+            let row = self.visible_row(Reader::of(write), id, deadline).await?;
+            if user.is_none() || Message::from_row(&row).author.id != user {
+                return Err(MessageError::NotAuthor);
+            }
+        }
+        Ok(self.remove(write, deadline).await?)
+    }
+
     /// A peer deletes for the author whom its copy names, so that row must not be refuted. In a gap, the log decides by itself.
     pub(super) async fn check_deletable(
         &self,
-        call: &ClientCall,
+        write: &Write,
+        id: MessageId,
         deadline: Instant,
     ) -> Result<(), CallError> {
-        let forum = self.forum_of(call).filter(|forum| !self.placement.is_deserted(*forum));
-        let Some((forum, id)) = forum.zip(loop_atomjump::message_id(call.params.get("mid"))) else {
+        let Some(forum) = self.target_of(write).filter(|forum| !self.placement.is_deserted(*forum)) else {
             return Ok(());
         };
         let needs_author = self.log.read(|state| {
             state.forum(forum).is_some_and(|forum| forum.gap.is_none())
-                && !state.moderates(&call.request.session_id, forum)
+                && !state.moderates(&write.client.session_id, forum)
         });
         let until = deadline.min(self.log.deadline(ROWS_WITHIN));
         match needs_author && self.windows.row(Grant::of_hub(forum), id.get(), until).await == Err(DAMAGED) {
@@ -37,12 +69,10 @@ impl Calls {
     pub(super) async fn check_deleted(
         &self,
         forum: ForumId,
-        call: &ClientCall,
+        id: MessageId,
         deadline: Instant,
     ) -> Result<(), CallError> {
-        let Some(id) = loop_atomjump::message_id(call.params.get("mid")).map(|id| id.get()) else {
-            return Ok(());
-        };
+        let id = id.get();
         let is_left = self.log.read(|state| {
             let known = state
                 .forum(forum)
@@ -57,16 +87,18 @@ impl Calls {
     }
 
     /// Notes in a site's log that one of its staff has deleted a message.
-    pub(super) async fn log_deletion(&self, forum: ForumId, call: &ClientCall, deadline: Instant) {
-        let (now, random) = (self.log.now(), self.log.new_request());
+    pub(super) async fn log_deletion(&self, forum: ForumId, write: &Write, id: MessageId, deadline: Instant) {
+        let now = self.log.now();
+        let random = self.log.new_request();
         let event = |state: &HubState| {
-            let (key, session_id) = (call.forum?, &call.request.session_id);
+            let key = write.forum.key;
+            let session_id = &write.client.session_id;
             let site = state.sites().of_forum(key).filter(|_| state.moderates(session_id, forum))?;
-            let detail = format!("{} in {}", call.params.text("mid")?, state.sites().forum(site, key)?.name);
+            let detail = format!("{} in {}", id.get(), state.sites().forum(site, key)?.name);
             let actor = actor(state, site, session_id);
             Some(state.sites().next_event(site, now, random, actor, "delete_message", detail))
         };
-        let Some(event) = self.log.read(event).filter(|_| !call.is_foreign) else {
+        let Some(event) = self.log.read(event).filter(|_| !write.client.is_foreign) else {
             return;
         };
         if let Err(error) = self.store_entry(event, deadline).await {

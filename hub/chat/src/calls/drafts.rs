@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use loop_atomjump::{Call, DraftRows, Fallback, Given, Session, draft, messages_shown, name_of_draft};
+use loop_atomjump::{Call, DraftRows, Fallback, Session, draft, messages_shown, name_of_draft};
 use loop_hub_consensus::log::ProposeError;
 use loop_proto::{
-    ids::{ForumId, HubTime, RequestId},
+    ids::{ForumId, RequestId},
     v1::{self, fact::Kind, screened_task::Task},
 };
 use loop_raft_store::machine::Access;
@@ -18,22 +18,37 @@ use crate::windows::{LOADED_MESSAGES, Need};
 /// Longest wait for what a draft lacks, besides round trips between hubs. A task would wait for the same peers.
 const WAIT_MAX: Duration = Duration::from_secs(1);
 
+/// A write that is ready for the log.
+pub(super) struct Encoded {
+    pub id: RequestId,
+    pub forum: ForumId,
+    pub is_post: bool,
+    /// Whether it uses a moderator's rights.
+    pub moderates: bool,
+    /// What the log stores, and a peer executes if there is no valid draft.
+    pub task: v1::AppendTask,
+    /// The task's request as that peer would read it. Each attempt at a draft executes this.
+    pub call: Call,
+}
+
 impl Calls {
-    /// Appends the task, whose encoded request is `request`.
+    /// Appends a write's task to the log, with a draft if possible.
     pub(super) async fn propose_write(
         &self,
-        id: RequestId,
-        forum: ForumId,
-        (task, sender): (v1::AppendTask, Option<v1::Sender>),
-        request: &v1::ClientRequest,
+        mut write: Encoded,
+        sender: Option<v1::Sender>,
         deadline: Instant,
     ) -> Result<v1::TaskAppended, ProposeError> {
+        let id = write.id;
         if self.log.read(|state| state.request(id).is_some()) {
-            return self.propose_task(id, Task::Append(task), sender, deadline).await;
+            return self.propose_task(id, Task::Append(write.task), sender, deadline).await;
         }
-        let (task, fallback) = match self.draft_when_ready(forum, &task, request, deadline).await {
-            Ok(drafted) => (Task::Draft(v1::DraftTask { task: Some(task), ..drafted }), Fallback::Conflict),
-            Err(fallback) => (Task::Append(task), fallback),
+        let drafted = self.draft_when_ready(&mut write, deadline).await;
+        let (task, fallback) = match drafted {
+            Ok(drafted) => {
+                (Task::Draft(v1::DraftTask { task: Some(write.task), ..drafted }), Fallback::Conflict)
+            }
+            Err(fallback) => (Task::Append(write.task), fallback),
         };
         let appended = self.propose_task(id, task, sender, deadline).await?;
         match (appended.duplicate, &appended.receipt) {
@@ -66,16 +81,18 @@ impl Calls {
     /// Waiting for open tasks lets a busy forum return to drafting: otherwise each write would find the one before it open.
     async fn draft_when_ready(
         &self,
-        forum: ForumId,
-        task: &v1::AppendTask,
-        request: &v1::ClientRequest,
+        write: &mut Encoded,
         deadline: Instant,
     ) -> Result<v1::DraftTask, Fallback> {
-        let (state, mut until) = (self.log.state(), None);
-        let (mut has_loaded, mut has_loaded_name, mut has_caught_up) = (false, false, false);
+        let forum = write.forum;
+        let state = self.log.state();
+        let mut until = None;
+        let mut has_loaded = false;
+        let mut has_loaded_name = false;
+        let mut has_caught_up = false;
         loop {
             let applied = state.applied_index();
-            let fallback = match self.draft(forum, task, request) {
+            let fallback = match self.draft(write) {
                 Ok(drafted) => return Ok(drafted),
                 Err(fallback) => fallback,
             };
@@ -86,25 +103,23 @@ impl Calls {
                 _ if Instant::now() >= until => false,
                 // Where the draft would lack its name, as with old peers, waiting would only cost time.
                 Fallback::OpenTasks => {
-                    self.need_of(task, request)
-                        .name
-                        .is_none_or(|name| self.windows.can_find_name(forum, &name))
+                    self.need_of(write).name.is_none_or(|name| self.windows.can_find_name(forum, &name))
                         && matches!(timeout_at(until, state.wait_applied(applied + 1)).await, Ok(Ok(())))
                 }
                 Fallback::NoWindow if !has_loaded => {
-                    Box::pin(self.windows.prepare_for(forum, &self.need_of(task, request), until)).await;
+                    Box::pin(self.windows.prepare_for(forum, &self.need_of(write), until)).await;
                     has_loaded = true;
                     true
                 }
                 Fallback::NoNames if !has_loaded_name => {
-                    let name = self.need_of(task, request).name.unwrap_or_default();
+                    let name = self.need_of(write).name.unwrap_or_default();
                     Box::pin(self.windows.load_name(forum, &name, until)).await;
                     has_loaded_name = true;
                     true
                 }
                 Fallback::NoRow if !has_caught_up => {
                     has_caught_up = true;
-                    Box::pin(self.windows.prepare_for(forum, &self.need_of(task, request), until)).await;
+                    Box::pin(self.windows.prepare_for(forum, &self.need_of(write), until)).await;
                     Box::pin(self.log.fresh(until)).await.is_ok()
                 }
                 _ => false,
@@ -116,53 +131,43 @@ impl Calls {
     }
 
     /// What a write needs of its forum's window, for its draft and for its answer.
-    fn need_of(&self, task: &v1::AppendTask, request: &v1::ClientRequest) -> Need {
+    fn need_of(&self, write: &Encoded) -> Need {
         // A deletion is drafted from its row, and a primary's answer is checked against it.
-        if request.endpoint() == v1::Endpoint::HideMessage {
+        if !write.is_post {
             return Need::of(LOADED_MESSAGES);
         }
-        let Ok(call) = Call::read(request, None, Given::default(), HubTime(0)) else {
-            return Need::default();
-        };
-        let session = self.log.read(|state| state.session(&task.session_id).cloned());
-        Need { messages: messages_shown(&call), name: name_of_draft(&call, Session::of(session.as_deref())) }
+        let session = self.log.read(|state| state.session(&write.task.session_id).cloned());
+        Need {
+            messages: messages_shown(&write.call),
+            name: name_of_draft(&write.call, Session::of(session.as_deref())),
+        }
     }
 
-    fn draft(
-        &self,
-        forum: ForumId,
-        task: &v1::AppendTask,
-        request: &v1::ClientRequest,
-    ) -> Result<v1::DraftTask, Fallback> {
+    fn draft(&self, write: &mut Encoded) -> Result<v1::DraftTask, Fallback> {
+        let forum = write.forum;
         let as_of = self.windows.applied_through();
-        let basis = self.log.read(|state| state.draft_basis(task));
+        let basis = self.log.read(|state| state.draft_basis(&write.task));
         if !matches!(basis, Err(Fallback::Off)) {
             // Before the other reasons: where every write is a task, waiting for open ones would only cost time.
             self.placement.allows_drafts(forum)?;
         }
-        let is_message = request.endpoint() == v1::Endpoint::Shout;
         let basis = basis?;
-        let call =
-            Call::read(request, Some(forum), basis.given, HubTime(0)).map_err(|_| Fallback::Refused)?;
+        write.call.set_given(basis.given);
         let access =
             self.log.read(|state| Some(state.forum(forum)?.access.clone())).ok_or(Fallback::NoRow)?;
         self.windows.draft(forum, as_of, |rows, is_from_peer| {
-            let drafted = draft(&call, &basis.writer, rows)?;
-            let is_doubtful = is_message && is_from_peer && !is_vouched_for(&access, request, rows, &drafted);
+            let drafted = draft(&write.call, &basis.writer, rows)?;
+            let is_doubtful =
+                write.is_post && is_from_peer && !is_vouched_for(&access, write.moderates, rows, &drafted);
             if is_doubtful { Err(Fallback::Refused) } else { Ok(drafted) }
         })
     }
 }
 
 /// Whether the log knows all that a message has taken from its forum's row. Fingerprints do not cover that row.
-fn is_vouched_for(
-    access: &Access,
-    request: &v1::ClientRequest,
-    rows: &DraftRows<'_>,
-    drafted: &v1::DraftTask,
-) -> bool {
+fn is_vouched_for(access: &Access, moderates: bool, rows: &DraftRows<'_>, drafted: &v1::DraftTask) -> bool {
     let fact = drafted.draft.as_ref().and_then(|draft| draft.fact.as_ref()?.kind.as_ref());
     let is_private = matches!(fact, Some(Kind::MessageStored(row)) if !row.whisper_to_address.is_empty());
     let group = rows.window.forum().and_then(|row| row.group_user_id);
-    (access.is_writable || request.moderates) && (!is_private || group == access.group_user)
+    (access.is_writable || moderates) && (!is_private || group == access.group_user)
 }

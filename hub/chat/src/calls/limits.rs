@@ -8,6 +8,7 @@ use loop_atomjump::records;
 use loop_hub_gateway::{
     CallError, ClientCall, SiteVisitor,
     chat_admin::{HeldBack, Who},
+    write::{self, Write},
 };
 use loop_net::{
     buckets::{Buckets, Held, Pace, seconds},
@@ -64,6 +65,22 @@ impl Limits {
             messages: limited(config.messages, MESSAGE, of_messages),
             reads: limited(config.reads, 1, of_reads),
         }
+    }
+
+    /// Takes the cost of a write from the buckets of its session, its address and its forum, or refuses it.
+    #[doc(hidden)]
+    pub fn charge(&self, write: &Write) -> Result<(), CallError> {
+        let client = &write.client;
+        let take = |limited: &Limited, tokens| {
+            let payers = limited.payers(&client.session_id, counted(client.address), Some(write.forum.key));
+            limited.take_of(tokens, payers)
+        };
+        if matches!(write.action, write::Action::Revise(..)) {
+            // A revision writes the whole message again, which a peer may have to send first.
+            take(&self.messages, MESSAGE)?;
+            return take(&self.reads, OF_PEERS);
+        }
+        take(&self.messages, if write.creates_message() { MESSAGE } else { 1 })
     }
 
     /// Whether a call may be served that changes something.

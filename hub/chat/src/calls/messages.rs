@@ -1,128 +1,81 @@
-//! The typed calls about messages. Unlike AtomJump's requests, they refuse what names nothing, and say what was done.
+//! Finds single messages for a reader, describes messages as the API has them, and counts them.
+
+use std::net::IpAddr;
 
 use futures::{StreamExt, future::BoxFuture, stream};
-use loop_atomjump::{
-    Message, People, Session, State,
-    post::{self, Post, Recipient},
-    viewer,
-};
-use loop_hub_gateway::{CallError, ClientCall, ForumError, MessageError, Sent};
+use loop_atomjump::{Call, Given, Message, People, Session, State, viewer};
+use loop_hub_gateway::{CallError, ClientCall, ForumError, MessageError, write::Write};
 use loop_proto::{
-    ids::{ForumId, MessageId},
+    ids::{ForumKey, HubTime, MessageId},
+    php_params::Params,
     v1,
 };
 use tokio::time::Instant;
 
-use super::{
-    parts::{Calls, decoded},
-    posts::Write,
-};
+use super::parts::{Calls, decoded};
 use crate::{
-    access::{Grant, Original},
+    access::{Original, is_shared_with},
     describe::{Describer, people_of},
-    screening,
     windows::{HubView, LOADED_MESSAGES, Missing},
 };
 
-const NO_MESSAGE: MessageError = MessageError::NotFound("there is no such message in this forum");
+pub(super) const NO_MESSAGE: MessageError = MessageError::NotFound("there is no such message in this forum");
 /// Forums of one request whose windows are loaded at once.
 const COUNTED_AT_ONCE: usize = 4;
 
+/// Somebody who looks for a message in a forum.
+#[derive(Clone, Copy)]
+pub(super) struct Reader<'a> {
+    session_id: &'a str,
+    address: IpAddr,
+    forum: ForumKey,
+}
+
+impl<'a> Reader<'a> {
+    pub(super) fn of(write: &'a Write) -> Self {
+        Self { session_id: &write.client.session_id, address: write.client.address, forum: write.forum.key }
+    }
+}
+
 impl Calls {
-    /// Has a message or a typing notice written.
-    pub fn send(&self, call: ClientCall, deadline: Instant) -> BoxFuture<'_, Result<Sent, MessageError>> {
-        let post = Post::from_form(&call.params);
-        self.send_post(call, post, deadline)
-    }
-
-    /// The same for a call whose form was made of `post`.
-    pub fn send_post(
+    /// Finds a finished message. Returns `None` if the reader is shut out of the forum.
+    pub(super) async fn look_up(
         &self,
-        mut call: ClientCall,
-        post: Post,
+        reader: Reader<'_>,
+        id: MessageId,
         deadline: Instant,
-    ) -> BoxFuture<'_, Result<Sent, MessageError>> {
-        Box::pin(async move {
-            let answered = post.reply_to;
-            let mut write = self.prepare(&mut call, post, answered, deadline).await?;
-            self.resolve(&mut call, &mut write, deadline).await?;
-            Ok(self.publish(call, &mut write, deadline).await?)
-        })
-    }
-
-    /// Checks the notice, the recipient and the original that a post names.
-    async fn resolve(
-        &self,
-        call: &mut ClientCall,
-        Write { post, original }: &mut Write,
-        deadline: Instant,
-    ) -> Result<(), MessageError> {
-        match original {
-            Original::Visible(row) => {
-                post::set_reply_name(&mut call.request, Message::from_row(row).author.shown)
-            }
-            Original::Missing | Original::Hidden(_) => {
-                return Err(MessageError::NotFound("`reply_to` names no message of this forum"));
-            }
-            // AtomJump's pages then show its id.
-            Original::Unneeded | Original::Unreadable(_) => {}
-        }
-        if !post.is_private() && post.typing_id.is_none() {
-            return Ok(());
-        }
-        // A reply has waited for that already.
-        if post.reply_to.is_none() {
-            self.log.fresh(deadline).await.map_err(CallError::from)?;
-        }
-        // What a resend names may be gone by now.
-        if self.log.read(|state| state.request(call.request_id).is_some()) {
-            return Ok(());
-        }
-        let forum = self.forum_of(call);
-        let is_typing =
-            |(forum, id)| self.log.read(|state| state.is_typing(&call.request.session_id, forum, id));
-        // A notice may have lapsed, and the message must be written all the same.
-        if post.typing_id.is_some() && !forum.zip(post.typing_id).is_some_and(is_typing) {
-            post::remove_typing_id(&mut call.request);
-            call.params.forget(|name, _| name == b"shout_id");
-            (call.creates_message, call.named_message, post.typing_id) = (true, None, None);
-        }
-        match post.recipient {
-            Recipient::User(user) if self.log.read(|state| u64::from(user) >= state.ids().user) => {
-                return Err(MessageError::NotFound("`to` names no user"));
-            }
-            Recipient::Staff if !self.has_staff(call, forum, deadline).await? => {
-                return Err(MessageError::NoStaff);
-            }
-            _ => {}
-        }
-        Ok(())
-    }
-
-    async fn has_staff(
-        &self,
-        call: &ClientCall,
-        forum: Option<ForumId>,
-        deadline: Instant,
-    ) -> Result<bool, CallError> {
-        let is_in_site = self.log.read(|state| {
-            let scope = call.forum.and_then(|key| screening::scope_of(state, key, call.forum_name()));
-            scope.is_some_and(|scope| state.sites().site(scope).is_some())
+    ) -> Result<Option<Original>, CallError> {
+        let request = v1::ClientRequest { session_id: reader.session_id.to_owned(), ..Default::default() };
+        let asked = Call::of(&request, Params::default(), None, Given::default(), HubTime(0));
+        let forum = self.log.read(|state| state.forum_by_key(reader.forum));
+        let entered = self.enter(reader.session_id, reader.address, forum, 0, deadline, |session, view| {
+            Ok(viewer(&asked, session, view))
         });
-        match forum {
-            Some(forum) if !is_in_site => Ok(!self.windows.head(forum, deadline).await?.1.is_empty()),
-            _ => Ok(is_in_site),
-        }
+        let Some(entered) = entered.await? else { return Ok(None) };
+        let Some((grant, viewer)) = entered.grant.zip(entered.found) else {
+            return Ok(Some(Original::Missing));
+        };
+        let row = self.windows.row(grant, id.get(), deadline).await?;
+        Ok(Some(match row.filter(|row| Message::from_row(row).state == State::Published) {
+            Some(row) if viewer.sees(&row) || self.shares(reader, &row) => Original::Visible(Box::new(row)),
+            Some(row) => Original::Hidden(Box::new(row)),
+            None => Original::Missing,
+        }))
     }
 
-    /// A finished message that the caller may see.
-    async fn visible_row(
+    /// Returns whether the reader sees a private message as one of the staff.
+    pub(super) fn shares(&self, reader: Reader<'_>, row: &v1::MessageStored) -> bool {
+        self.log.read(|state| is_shared_with(state, reader.session_id, reader.forum, row))
+    }
+
+    /// Finds a finished message that the reader may see.
+    pub(super) async fn visible_row(
         &self,
-        call: &ClientCall,
+        reader: Reader<'_>,
         id: MessageId,
         deadline: Instant,
     ) -> Result<v1::MessageStored, MessageError> {
-        match self.look_up(call, id, deadline).await?.ok_or(ForumError::ShutOut)? {
+        match self.look_up(reader, id, deadline).await?.ok_or(ForumError::ShutOut)? {
             Original::Visible(row) => Ok(*row),
             _ => Err(NO_MESSAGE),
         }
@@ -137,39 +90,10 @@ impl Calls {
     ) -> BoxFuture<'_, Result<v1::ChatMessage, MessageError>> {
         Box::pin(async move {
             self.log.fresh(deadline).await.map_err(CallError::from)?;
-            let row = self.visible_row(&call, id, deadline).await?;
+            let forum = call.forum.ok_or(NO_MESSAGE)?;
+            let reader = Reader { session_id: &call.request.session_id, address: call.from, forum };
+            let row = self.visible_row(reader, id, deadline).await?;
             self.describe(&call, &[row], deadline).await?.pop().ok_or(NO_MESSAGE)
-        })
-    }
-
-    /// Deletes a message of the caller's, or any of a forum that they moderate.
-    pub fn delete(
-        &self,
-        call: ClientCall,
-        id: MessageId,
-        deadline: Instant,
-    ) -> BoxFuture<'_, Result<(), MessageError>> {
-        Box::pin(async move {
-            self.log.fresh(deadline).await.map_err(CallError::from)?;
-            let (forum, session_id) = (self.forum_of(&call).ok_or(NO_MESSAGE)?, &call.request.session_id);
-            let (moderates, user) =
-                self.log.read(|state| (state.moderates(session_id, forum), state.user_of(session_id)));
-            if moderates {
-                // Moderators also delete private messages that were reported to them.
-                self.windows
-                    .row(Grant::of_hub(forum), id.get(), deadline)
-                    .await?
-                    .filter(|row| row.active)
-                    .ok_or(NO_MESSAGE)?;
-            } else {
-                let row = self.visible_row(&call, id, deadline).await?;
-                Message::from_row(&row)
-                    .author
-                    .id
-                    .filter(|author| Some(*author) == user)
-                    .ok_or(MessageError::NotAuthor)?;
-            }
-            Ok(self.hide(call, deadline).await?)
         })
     }
 

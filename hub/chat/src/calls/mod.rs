@@ -1,5 +1,6 @@
-//! One client call each, from request to answer.
+//! One client call each, from request to answer. The way of a write begins in `submit.rs`.
 
+mod compat;
 mod deletions;
 mod download;
 pub mod downloads;
@@ -7,6 +8,7 @@ mod drafts;
 pub mod limits;
 mod message_pages;
 mod messages;
+mod opening;
 mod parts;
 mod plugins;
 mod posts;
@@ -20,6 +22,7 @@ mod route;
 mod screen;
 mod search;
 mod spreadsheet;
+mod submit;
 mod unread;
 pub mod waiters;
 mod warnings;

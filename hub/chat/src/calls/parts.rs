@@ -9,7 +9,7 @@ use loop_hub_fleet::{
     mesh::{company::Company, traffic::Traffic},
     placement::Placement,
 };
-use loop_hub_gateway::ClientCall;
+use loop_hub_gateway::{ClientCall, write::Write};
 use loop_net::{traces::Traces, turns::Turns};
 use loop_proto::ids::{ForumId, HubTime};
 
@@ -58,6 +58,16 @@ impl Calls {
     /// The forum the call is routed by, if somebody has opened it.
     pub(crate) fn forum_of(&self, call: &ClientCall) -> Option<ForumId> {
         call.forum.and_then(|key| self.log.read(|state| state.forum_by_key(key)))
+    }
+
+    /// Returns the forum of a write, if somebody has opened it.
+    pub(super) fn target_of(&self, write: &Write) -> Option<ForumId> {
+        self.log.read(|state| state.forum_by_key(write.forum.key))
+    }
+
+    /// Returns whether an earlier attempt has put this write into the log.
+    pub(super) fn is_retry(&self, write: &Write) -> bool {
+        self.log.read(|state| state.request(write.request_id).is_some())
     }
 
     /// A forum's messages above an id, as far as they can be had while its peers are away.

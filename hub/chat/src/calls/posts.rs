@@ -1,110 +1,126 @@
-//! A post on its way into the log: parsed once, led to its recipient's forum, and with the message that it answers.
+//! Looks up what a post refers to: its recipient, its typing notice, and its *original*, the message that it replies to.
 
-use loop_atomjump::{Message, State, post::Post, viewer};
-use loop_hub_gateway::{AccessRefusal, CallError, ClientCall};
-use loop_proto::{
-    ids::MessageId,
-    v1::{self, Endpoint},
+use loop_atomjump::{Message, post::Recipient};
+use loop_hub_gateway::{
+    AccessRefusal, CallError, MessageError,
+    write::{Action, Write},
 };
+use loop_proto::ids::MessageId;
 use tokio::time::Instant;
 
-use super::parts::{Calls, decoded};
-use crate::access::{Original, forum_of_recipient, is_shared_with, recipient_of_reply};
-
-/// What a write says. That of a deletion is empty.
-#[derive(Default)]
-pub(super) struct Write {
-    pub post: Post,
-    pub original: Original,
-}
+use super::{messages::Reader, parts::Calls};
+use crate::{
+    access::{Original, forum_of_recipient, recipient_of_reply},
+    screening::scope_of,
+};
 
 impl Calls {
-    /// Reads one of AtomJump's requests.
-    pub(super) async fn parse(&self, call: &mut ClientCall, deadline: Instant) -> Result<Write, CallError> {
-        if call.request.endpoint() != Endpoint::Shout {
-            return Ok(Write::default());
-        }
-        let post = Post::from_form(&call.params);
-        let answered = post.reply_to.filter(|_| !post.is_private());
-        let mut write = self.prepare(call, post, answered, deadline).await?;
-
-        // A message that was deleted, was erased with its author or has expired may have been private.
-        // An empty `whisper_to` does not ask for a public reply, because forms always send that field.
-        let may_have_existed = |id: MessageId| {
-            self.forum_of(call).is_some() && self.log.read(|state| u64::from(id.get()) < state.ids().message)
-        };
-        if matches!(write.original, Original::Missing) && answered.is_some_and(may_have_existed) {
-            write.original = Original::Unreadable(AccessRefusal::PrivateReply.into());
-        }
-        Ok(write)
-    }
-
-    /// `answered` is the message to look up.
-    pub(super) async fn prepare(
-        &self,
-        call: &mut ClientCall,
-        post: Post,
-        answered: Option<MessageId>,
-        deadline: Instant,
-    ) -> Result<Write, CallError> {
+    /// Leads a desk's answer to the forum of its recipient, and looks up the post's original there.
+    pub(super) async fn resolve(&self, write: &mut Write, deadline: Instant) -> Result<Original, CallError> {
+        let Some(post) = write.post() else { return Ok(Original::Unneeded) };
+        // Unless the write is strict, the original is needed only to keep the reply from becoming public.
+        let needs_original = !post.is_typing && (write.is_strict || !post.is_private());
+        let original_id = post.reply_to.filter(|_| needs_original);
         if post.is_private()
-            && let Some(name) = self.log.read(|state| forum_of_recipient(state, call, post.recipient))
+            && let Some(name) = self.log.read(|state| forum_of_recipient(state, write))
         {
-            call.set_forum(&name);
+            write.forum.redirect(&name);
         }
-        let mut original = Original::Unneeded;
-        if let Some(id) = answered.filter(|_| !post.is_typing) {
-            self.log.fresh(deadline).await?;
-            // What a resend names may be gone by now.
-            if self.log.read(|state| state.request(call.request_id).is_none()) {
-                let found = Box::pin(self.look_up(call, id, deadline)).await;
-                original = found.map_or_else(Original::Unreadable, Option::unwrap_or_default);
+
+        let Some(id) = original_id else { return Ok(Original::Unneeded) };
+        self.log.fresh(deadline).await?;
+        // Skip the look-up on a retry: the original may have been deleted since.
+        if self.is_retry(write) {
+            return Ok(Original::Unneeded);
+        }
+        let found = Box::pin(self.look_up(Reader::of(write), id, deadline)).await;
+        Ok(match found {
+            // A message that was deleted, was erased with its author or has expired may have been private.
+            // An empty `whisper_to` does not ask for a public reply, because forms always send that field.
+            Ok(Some(Original::Missing)) if !write.is_strict && self.may_have_existed(write, id) => {
+                Original::Unreadable(AccessRefusal::PrivateReply.into())
             }
-        }
-        Ok(Write { post, original })
+            Ok(original) => original.unwrap_or_default(),
+            Err(error) => Original::Unreadable(error),
+        })
     }
 
-    /// A finished message of the call's forum; `None`: the caller is shut out.
-    pub(super) async fn look_up(
+    fn may_have_existed(&self, write: &Write, id: MessageId) -> bool {
+        self.target_of(write).is_some() && self.log.read(|state| u64::from(id.get()) < state.ids().message)
+    }
+
+    /// Refuses a post whose original or recipient does not exist. It also notes the original's author, and drops a lapsed notice.
+    pub(super) async fn check_references(
         &self,
-        call: &ClientCall,
-        id: MessageId,
+        write: &mut Write,
+        original: &Original,
         deadline: Instant,
-    ) -> Result<Option<Original>, CallError> {
-        let (asked, forum) = (decoded(&mut call.clone()), self.forum_of(call));
-        let entered = self.enter(&call.request.session_id, call.from, forum, 0, deadline, |session, view| {
-            Ok(viewer(&asked, session, view))
-        });
-        let Some(entered) = entered.await? else { return Ok(None) };
-        let Some((grant, viewer)) = entered.grant.zip(entered.found) else {
-            return Ok(Some(Original::Missing));
-        };
-        let row = self.windows.row(grant, id.get(), deadline).await?;
-        Ok(Some(match row.filter(|row| Message::from_row(row).state == State::Published) {
-            Some(row) if viewer.sees(&row) || self.shares(call, &row) => Original::Visible(Box::new(row)),
-            Some(row) => Original::Hidden(Box::new(row)),
-            None => Original::Missing,
-        }))
+    ) -> Result<(), MessageError> {
+        let Some(post) = write.post_mut() else { return Ok(()) };
+        match original {
+            Original::Visible(row) => {
+                post.original_author = Some(Message::from_row(row).author.shown.to_owned())
+            }
+            Original::Missing | Original::Hidden(_) => {
+                return Err(MessageError::NotFound("`reply_to` names no message of this forum"));
+            }
+            // AtomJump's pages then show the original's id in place of its author.
+            Original::Unneeded | Original::Unreadable(_) => {}
+        }
+        if !post.is_private() && post.typing_id.is_none() {
+            return Ok(());
+        }
+
+        let recipient = post.recipient;
+        // For a reply, `resolve` has already caught up with the log.
+        if post.reply_to.is_none() {
+            self.log.fresh(deadline).await.map_err(CallError::from)?;
+        }
+        // Skip the checks on a retry: the first attempt has used up the notice.
+        if self.is_retry(write) {
+            return Ok(());
+        }
+        self.drop_lapsed_notice(write);
+        match recipient {
+            Recipient::User(user) if self.log.read(|state| u64::from(user) >= state.ids().user) => {
+                Err(MessageError::NotFound("`to` names no user"))
+            }
+            Recipient::Staff if !self.has_staff(write, deadline).await? => Err(MessageError::NoStaff),
+            _ => Ok(()),
+        }
     }
 
-    /// Whether the caller reads a private message as one of the staff.
-    pub(super) fn shares(&self, call: &ClientCall, row: &v1::MessageStored) -> bool {
-        let session_id = &call.request.session_id;
-        call.forum.is_some_and(|key| self.log.read(|state| is_shared_with(state, session_id, key, row)))
+    /// Makes a post a new message if the typing notice that it names is gone.
+    fn drop_lapsed_notice(&self, write: &mut Write) {
+        let notice = self.target_of(write).zip(write.typing_id());
+        let is_open = notice.is_some_and(|(forum, id)| {
+            self.log.read(|state| state.is_typing(&write.client.session_id, forum, id))
+        });
+        if !is_open && let Some(post) = write.post_mut() {
+            post.typing_id = None;
+        }
+    }
+
+    /// Returns whether the forum is in a site or has subscribers.
+    async fn has_staff(&self, write: &Write, deadline: Instant) -> Result<bool, CallError> {
+        let is_in_site = self.log.read(|state| {
+            let scope = scope_of(state, write.forum.key, write.forum.name.as_deref());
+            scope.is_some_and(|scope| state.sites().site(scope).is_some())
+        });
+        match self.target_of(write) {
+            Some(forum) if !is_in_site => Ok(!self.windows.head(forum, deadline).await?.1.is_empty()),
+            _ => Ok(is_in_site),
+        }
     }
 
     /// Makes a reply without a recipient as private as its original.
-    pub(super) fn keep_private(
-        &self,
-        call: &mut ClientCall,
-        Write { post, original }: &mut Write,
-    ) -> Result<(), CallError> {
-        let Some(forum) = call.forum.filter(|_| post.reply_to.is_some() && !post.is_private()) else {
-            return Ok(());
-        };
-        let recipient =
-            self.log.read(|state| recipient_of_reply(state, &call.request.session_id, forum, original))?;
-        post.readdress(&mut call.request, recipient);
+    pub(super) fn keep_private(&self, write: &mut Write, original: &Original) -> Result<(), CallError> {
+        let Write { action: Action::Post(post), client, forum, .. } = write else { return Ok(()) };
+        if post.reply_to.is_some() && !post.is_private() {
+            let recipient =
+                self.log.read(|state| recipient_of_reply(state, &client.session_id, forum.key, original))?;
+            post.address_to(recipient);
+        }
         Ok(())
     }
 }

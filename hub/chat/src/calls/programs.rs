@@ -1,129 +1,24 @@
-//! What programs ask of a forum: they want to know what became of it, or values, where browsers are shown the forum.
+//! Reads a page of a forum's messages, from the cache as far as that reaches, and then from a replica.
 
 use futures::future::BoxFuture;
-use loop_atomjump::{Call, Page, Session, post::Post};
-use loop_hub_gateway::{AccessRefusal, CallError, ClientCall, ForumError, Sent};
+use loop_atomjump::{Call, Page, Session};
+use loop_hub_gateway::{CallError, ClientCall, ForumError};
 use loop_proto::{
-    ids::{ForumId, ForumKey, MessageId, RequestId},
-    sites::Denial,
+    ids::{ForumId, MessageId},
     v1,
-};
-use loop_raft_store::machine::{
-    HubState, level,
-    sites::{Key, Kind, Value},
 };
 use tokio::time::Instant;
 
 use super::{
     parts::{Calls, decoded},
-    posts::Write,
     read::Entered,
-    repeats,
-    write::Committed,
 };
-use crate::{
-    screening,
-    windows::{DAMAGED, HubView, LOADED_MESSAGES, Walk},
-};
+use crate::windows::{DAMAGED, HubView, LOADED_MESSAGES, Walk};
 
 /// Where a message stands in its forum: its second and its id.
 pub(super) type Place = (u64, u32);
 
 impl Calls {
-    /// Has a message written, and says which one it is.
-    pub fn post(
-        &self,
-        mut call: ClientCall,
-        deadline: Instant,
-    ) -> BoxFuture<'_, Result<MessageId, ForumError>> {
-        Box::pin(async move {
-            let mut write = self.parse(&mut call, deadline).await?;
-            match self.publish(call, &mut write, deadline).await? {
-                Sent::Published(id) => Ok(id),
-                Sent::Held => Err(CallError::from(Denial::Held).into()),
-                _ => Err(ForumError::ReadOnly),
-            }
-        })
-    }
-
-    /// Has a post written, unless that was done before.
-    pub(super) async fn publish(
-        &self,
-        call: ClientCall,
-        write: &mut Write,
-        deadline: Instant,
-    ) -> Result<Sent, ForumError> {
-        let (request, msg_id) = (call.request_id, call.params.text("msg_id").unwrap_or_default());
-        // A resend may be led to another forum: at a desk, each new session and each recipient has its own.
-        let known =
-            |state: &HubState| state.request(request).filter(|_| state.level() >= level::OUTBOX)?.2.cloned();
-        let receipt = match self.log.read(known) {
-            Some(receipt) => receipt,
-            None => {
-                let name = call.opens.as_ref().map(|opening| opening.name.clone());
-                let forum = call.forum;
-                match self.execute(call, write, deadline).await {
-                    Err(CallError::Pending) => self.log.read(known).ok_or(CallError::Pending)?,
-                    Err(error) => return Err(error.into()),
-                    Ok(Committed::Answered(_, receipt)) => receipt,
-                    Ok(Committed::Held) => return self.held(request, forum, name.as_deref(), &write.post),
-                    Ok(Committed::Nothing(_)) if write.post.is_typing => return Ok(Sent::Ignored),
-                    Ok(Committed::Nothing(_)) => return Err(ForumError::ShutOut),
-                }
-            }
-        };
-        match repeats::written(&write.post, &msg_id, &receipt) {
-            Ok(Some(id)) => Ok(Sent::Published(id)),
-            _ if write.post.is_typing => Ok(Sent::Ignored),
-            Ok(None) => Err(ForumError::ReadOnly),
-            Err(refusal) => Err(CallError::from(refusal).into()),
-        }
-    }
-
-    /// What a post is told whose request id is that of a held message.
-    fn held(
-        &self,
-        request: RequestId,
-        forum: Option<ForumKey>,
-        name: Option<&[u8]>,
-        post: &Post,
-    ) -> Result<Sent, ForumError> {
-        let is_same = self.log.read(|state| {
-            let scope = screening::scope_of(state, forum?, name)?;
-            let entry = state.sites().get(&Key { scope, kind: Kind::Held, id: request.0 })?;
-            let Value::Held(held) = &entry.value else { return None };
-            Some(repeats::is_held_as(post, held, state.sites().is_desk(scope)))
-        });
-        match is_same {
-            Some(false) => Err(CallError::from(AccessRefusal::KeyReused).into()),
-            _ => Ok(Sent::Held),
-        }
-    }
-
-    /// Has a message deleted, if it is its author who asks, or the forum's owner.
-    pub fn hide(&self, mut call: ClientCall, deadline: Instant) -> BoxFuture<'_, Result<(), ForumError>> {
-        Box::pin(async move {
-            let mut write = self.parse(&mut call, deadline).await?;
-            match self.execute(call, &mut write, deadline).await? {
-                Committed::Nothing(Some(_)) => Err(ForumError::ShutOut),
-                Committed::Answered(..) | Committed::Nothing(None) | Committed::Held => Ok(()),
-            }
-        })
-    }
-
-    async fn execute(
-        &self,
-        mut call: ClientCall,
-        write: &mut Write,
-        deadline: Instant,
-    ) -> Result<Committed, CallError> {
-        self.check_room(&call)?;
-        let span = self.traced(&call);
-        let committed = self.commit(&mut call, write, false, deadline).await;
-        span.end(&committed);
-        committed
-    }
-
     /// At most `limit` messages, newest first; only what stands before the one that is named.
     pub fn messages(
         &self,

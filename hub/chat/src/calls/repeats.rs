@@ -1,8 +1,14 @@
 //! What a post is told that has come before, or whose receipt has no message. Pure.
 
 use loop_atomjump::post::{Post, Recipient};
-use loop_hub_gateway::{AccessRefusal, FINGERPRINT_MARK};
+use loop_hub_gateway::{AccessRefusal, FINGERPRINT_MARK, write::Write};
 use loop_proto::{ids::MessageId, v1};
+use loop_raft_store::machine::{
+    HubState,
+    sites::{Key, Kind, Value},
+};
+
+use crate::screening::scope_of;
 
 /// The message that a post with this `msg_id` has become; `None`: its session may only read.
 pub(super) fn written(
@@ -22,8 +28,18 @@ pub(super) fn written(
     }
 }
 
+/// Refuses a post that has the request id of a held message, but differs from that message.
+pub(super) fn check_held(state: &HubState, write: &Write) -> Result<(), AccessRefusal> {
+    let is_same = scope_of(state, write.forum.key, write.opens()).and_then(|scope| {
+        let entry = state.sites().get(&Key { scope, kind: Kind::Held, id: write.request_id.0 })?;
+        let Value::Held(held) = &entry.value else { return None };
+        Some(is_held_as(write.post()?, held, state.sites().is_desk(scope)))
+    });
+    if is_same == Some(false) { Err(AccessRefusal::KeyReused) } else { Ok(()) }
+}
+
 /// Whether a post repeats the held message that has its request id. At a desk, a visitor's recipient does not count.
-pub(super) fn is_held_as(post: &Post, held: &v1::HeldMessage, is_desk: bool) -> bool {
+fn is_held_as(post: &Post, held: &v1::HeldMessage, is_desk: bool) -> bool {
     let has_recipient = match post.recipient {
         Recipient::User(user) => held.recipient == user,
         recipient => held.recipient == 0 && held.to_staff == (recipient == Recipient::Staff),

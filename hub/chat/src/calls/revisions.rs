@@ -1,11 +1,11 @@
 //! Edits and reactions: reads the message, changes it, and proposes the result against the fingerprint of what was read.
 
-use futures::future::BoxFuture;
-use loop_atomjump::{Reviser, Revision, RevisionError, Session, restored};
+use loop_atomjump::{Call, Given, Reviser, Revision, RevisionError, Session, restored};
 use loop_hub_consensus::log::ProposeError;
-use loop_hub_gateway::{CallError, ClientCall, ForumError, ReviseError};
+use loop_hub_gateway::{CallError, ForumError, ReviseError, write::Write};
 use loop_proto::{
     ids::MessageId,
+    php_params::Params,
     uploads::UploadName,
     v1::{self, RejectionCode, command::Body},
 };
@@ -15,72 +15,69 @@ use loop_raft_store::machine::{
 };
 use tokio::time::Instant;
 
-use super::{
-    parts::{Calls, decoded},
-    refused::not_agreed,
-};
+use super::{messages::Reader, parts::Calls, refused::not_agreed, write::Purpose};
 use crate::{
-    access::Grant,
+    access::{Grant, Original},
     screening,
     windows::{HubView, Missing},
 };
 
 impl Calls {
-    /// Changes a message. `call` is that of a removal, for its session and forum.
-    pub fn revise(
+    /// Edits a message, or changes a reaction to it.
+    pub(super) async fn submit_revision(
         &self,
-        mut call: ClientCall,
+        write: &mut Write,
         (id, revision): (MessageId, Revision),
         deadline: Instant,
-    ) -> BoxFuture<'_, Result<(), ReviseError>> {
-        Box::pin(async move {
-            revision.check()?;
-            // Rows may have any run of symbols, which earlier releases allowed, and in which words can be spelt.
-            if matches!(&revision, Revision::React { emoji, is_on: true } if emojis::get(emoji).is_none()) {
-                return Err(RevisionError::NoEmoji.into());
-            }
-            self.check_room(&call)?;
-            self.log.fresh(deadline).await.map_err(CallError::from)?;
-            if self.log.read(HubState::level) < level::CONVERSATIONS {
-                return Err(CallError::Upgrading.into());
-            }
-            let forum = self.forum_of(&call).ok_or(RevisionError::NotFound)?;
-            self.screen_revision(&call, &revision, None)?;
-            let mut asked = decoded(&mut call);
-            asked.set_place(Some(forum), self.log.now());
-            if matches!(revision, Revision::React { .. }) {
-                self.ensure_user(&mut call, deadline).await?;
-            }
-            let is_owner = self.request_in(forum, &call).moderates;
-            let reviser = |session: Session<'_>, view: &HubView<'_>| {
-                Ok::<_, Missing>(Reviser::of(&asked, session, view, is_owner))
-            };
-            let entered =
-                self.enter(&call.request.session_id, call.from, Some(forum), 0, deadline, reviser).await?;
-            let (reviser, grant) = entered
-                .and_then(|entered| entered.found.zip(entered.grant))
-                .ok_or(ReviseError::Forum(ForumError::ShutOut))?;
-            self.revise_until_agreed((&call, &reviser), (grant, id), &revision, deadline).await
-        })
+    ) -> Result<(), ReviseError> {
+        revision.check()?;
+        // Rows may have any run of symbols, which earlier releases allowed, and in which words can be spelt.
+        if matches!(&revision, Revision::React { emoji, is_on: true } if emojis::get(emoji).is_none()) {
+            return Err(RevisionError::NoEmoji.into());
+        }
+        self.check_room(write)?;
+        self.log.fresh(deadline).await.map_err(CallError::from)?;
+        if self.log.read(HubState::level) < level::CONVERSATIONS {
+            return Err(CallError::Upgrading.into());
+        }
+        let forum = self.target_of(write).ok_or(RevisionError::NotFound)?;
+        self.screen_revision(write, &revision, None)?;
+        let request = write.client.request(write.action.endpoint());
+        let asked = Call::of(&request, Params::default(), Some(forum), Given::default(), self.log.now());
+        if matches!(revision, Revision::React { .. }) {
+            self.ensure_user(write, deadline).await?;
+        }
+        let is_owner = self.acts_as_moderator(forum, write);
+        let reviser = |session: Session<'_>, view: &HubView<'_>| {
+            Ok::<_, Missing>(Reviser::of(&asked, session, view, is_owner))
+        };
+        let entered = self
+            .enter(&write.client.session_id, write.client.address, Some(forum), 0, deadline, reviser)
+            .await?;
+        let (reviser, grant) = entered
+            .and_then(|entered| entered.found.zip(entered.grant))
+            .ok_or(ReviseError::Forum(ForumError::ShutOut))?;
+        self.revise_until_agreed((&*write, &reviser), (grant, id), &revision, deadline).await
     }
 
     fn screen_revision(
         &self,
-        call: &ClientCall,
+        write: &Write,
         revision: &Revision,
         row: Option<&v1::MessageStored>,
     ) -> Result<(), CallError> {
         let now = self.log.now();
-        Ok(self.log.read(|state| screening::check_revision(state, call, (revision, row), now))?)
+        Ok(self.log.read(|state| screening::screen_revision(state, write, (revision, row), now))?)
     }
 
     /// Staff have pinned a text, and not whatever a visitor makes of it.
-    async fn unpin(&self, call: &ClientCall, id: MessageId, deadline: Instant) -> Result<(), CallError> {
+    async fn unpin(&self, write: &Write, id: MessageId, deadline: Instant) -> Result<(), CallError> {
         let unpinned = self.log.read(|state| {
-            let (key, site) = (call.forum?, state.sites().of_forum(call.forum?)?);
+            let key = write.forum.key;
+            let site = state.sites().of_forum(key)?;
             let forum = state.sites().forum(site, key).filter(|forum| forum.pinned_message_id == id.get())?;
             let forum = Box::new(v1::SiteForum { pinned_message_id: 0, ..forum.clone() });
-            let is_visitor = state.site_role(site, &call.request.session_id) == SiteRole::Visitor;
+            let is_visitor = state.site_role(site, &write.client.session_id) == SiteRole::Visitor;
             is_visitor.then(|| Entry::new(site, key.0, Value::Forum(forum)))
         });
         let Some(entry) = unpinned else { return Ok(()) };
@@ -88,17 +85,16 @@ impl Calls {
     }
 
     /// A reaction names its user, and a session gets one with its first task. This task changes nothing else.
-    async fn ensure_user(&self, call: &mut ClientCall, deadline: Instant) -> Result<(), CallError> {
-        if self.log.read(|state| state.session(&call.request.session_id).is_some()) {
+    async fn ensure_user(&self, write: &mut Write, deadline: Instant) -> Result<(), CallError> {
+        if self.log.read(|state| state.session(&write.client.session_id).is_some()) {
             return Ok(());
         }
-        (call.request.query, call.request.form) = Default::default();
-        self.commit(call, &mut Default::default(), false, deadline).await.map(drop)
+        self.commit(write, &Original::Unneeded, Purpose::Outcome, deadline).await.map(drop)
     }
 
     async fn revise_until_agreed(
         &self,
-        (call, reviser): (&ClientCall, &Reviser<'_>),
+        (write, reviser): (&Write, &Reviser<'_>),
         (grant, id): (Grant, MessageId),
         revision: &Revision,
         deadline: Instant,
@@ -110,13 +106,13 @@ impl Calls {
         let mut unverified = None;
         while Instant::now() < deadline {
             let row = self.windows.row(grant, id.get(), deadline).await?.ok_or(RevisionError::NotFound)?;
-            let sharing = self.shares(call, &row).then(|| reviser.seeing(&row));
+            let sharing = self.shares(Reader::of(write), &row).then(|| reviser.seeing(&row));
             let Some(message) = sharing.as_ref().unwrap_or(reviser).revise(&row, revision)? else {
                 return Ok(());
             };
-            self.screen_revision(call, revision, Some(&row))?;
+            self.screen_revision(write, revision, Some(&row))?;
             if matches!(revision, Revision::Edit(_)) {
-                self.unpin(call, id, deadline).await?;
+                self.unpin(write, id, deadline).await?;
             }
             let known = self
                 .log

@@ -3,7 +3,11 @@
 //! Such posts get a warning and no refusal, because released programs and the chat page rely on their success.
 
 use futures::future::BoxFuture;
-use loop_hub_gateway::{ClientCall, PostWarning};
+use loop_atomjump::post::Recipient;
+use loop_hub_gateway::{
+    PostWarning,
+    write::{SessionKind, Write},
+};
 use loop_proto::ids::ForumKey;
 use loop_raft_store::machine::{HubState, sites::SiteRole};
 use tokio::time::Instant;
@@ -12,18 +16,16 @@ use super::parts::Calls;
 use crate::access::logouts;
 
 impl Calls {
-    /// Finds the warning for a post to the user `to`, or to nobody in particular if that is 0.
-    /// Call this before the post, and await the result after the post has succeeded.
+    /// Finds the warning for a post. Call this before the post, and await the result after the post has succeeded.
     #[doc(hidden)]
-    pub fn post_warning(
-        &self,
-        call: &ClientCall,
-        to: u32,
-        deadline: Instant,
-    ) -> BoxFuture<'_, Option<PostWarning>> {
-        let session_id = call.request.session_id.clone();
-        let is_sessionless = call.is_sessionless();
-        let forum = call.forum;
+    pub fn post_warning(&self, write: &Write, deadline: Instant) -> BoxFuture<'_, Option<PostWarning>> {
+        let session_id = write.client.session_id.clone();
+        let is_sessionless = write.client.session_kind == SessionKind::Unnamed;
+        let forum = write.forum.key;
+        let to = match write.post().map(|post| post.recipient) {
+            Some(Recipient::User(user)) => user,
+            _ => 0,
+        };
         // The post will replace a revoked session with that of a new guest.
         let was_revoked = self.log.read(|state| state.is_session_revoked(&session_id));
         // A session is stored from its first write, so an expired or erased one looks like a new one.
@@ -42,7 +44,7 @@ impl Calls {
             if session.email.is_empty() && (was_revoked || logouts::has_logged_out(state, &session_id)) {
                 return Some(PostWarning::SessionEnded);
             }
-            misses_visitors(state, &session_id, forum?, to).then_some(PostWarning::NoVisitor)
+            misses_visitors(state, &session_id, forum, to).then_some(PostWarning::NoVisitor)
         };
         Box::pin(async move {
             let mut warning = self.log.read(&find);

@@ -1,44 +1,36 @@
-//! Writes: opens the forum if need be, appends the task, waits until its answer is committed, then shows the forum.
+//! Commits a write: screens it, encodes it, appends it to the log, and waits for its receipt.
 
-use std::{borrow::Cow, collections::BTreeSet, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use futures::{future::BoxFuture, join};
-use loop_atomjump::{Answer, Call, TextRules, new_rows};
+use futures::join;
+use loop_atomjump::{Call, Given, TextRules, post::Post};
 use loop_hub_consensus::log::ProposeError;
-use loop_hub_gateway::{AccessRefusal, CallError, ClientCall, Opening};
-use loop_net::traces::Span;
+use loop_hub_gateway::{
+    AccessRefusal, CallError,
+    write::{Action, Write},
+};
 use loop_proto::{
-    ids::{ForumId, RequestId, TaskId},
+    ids::{ForumId, HubTime, MessageId, RequestId, TaskId},
     overload::Resource,
-    php_params,
-    sites::{Denial, Scope},
+    sites::Scope,
     uploads::UploadName,
-    v1::{self, Endpoint, RejectionCode, command},
+    v1::{self, RejectionCode, command},
 };
-use loop_raft_store::machine::{Exclusion, HubState, Principal, deletions::WITHDRAWN, level};
+use loop_raft_store::machine::{Exclusion, HubState, Principal, level};
 use prost::Message;
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::time::{Instant, timeout_at};
 
-use super::{
-    parts::{Calls, decoded},
-    posts::Write,
-    refused::not_agreed,
-    waiters::WaitHandle,
-};
+use super::{drafts::Encoded, parts::Calls, refused::not_agreed, waiters::WaitHandle};
 use crate::{
-    access::is_mistyped_site,
+    access::{Original, is_mistyped_site},
     screening::Verdict,
     windows::{LISTED_MESSAGES, Need},
 };
 
-/// How long it is waited until a committed answer that could not be shown is tried again.
-const SHOW_AGAIN: Duration = Duration::from_millis(50);
 /// How often a write that waits checks whether its forum's peers are all away.
 const DESERTED_CHECK: Duration = Duration::from_millis(250);
 /// How often a forum is looked for that is closed in the very moment somebody writes into it.
 const APPENDS_MAX: usize = 3;
-/// The status of a message that is held.
-const ACCEPTED: u32 = 202;
 /// Open tasks of one hub's browsers; more would only wait in line.
 pub const WAITING_MAX: usize = 8192;
 
@@ -46,141 +38,91 @@ pub const WAITING_MAX: usize = 8192;
 pub(crate) enum Committed {
     /// What it changed is committed, and this is what its author is told.
     Answered(ForumId, v1::Receipt),
-    /// There was nothing to change: nobody has opened the forum and the call opens none, or the forum's password was not given.
+    /// There was nothing to change: nobody has opened the forum and the write opens none, or the forum's password was not given.
     Nothing(Option<ForumId>),
     /// The message is kept until a moderator decides on it.
     Held,
 }
 
+/// For whom a write is committed.
+#[derive(Clone, Copy)]
+pub(super) enum Purpose<'a> {
+    /// Its client only waits for the outcome.
+    Outcome,
+    /// Its client is shown the forum's newest messages afterwards, so these are loaded meanwhile.
+    List,
+    /// A moderator has approved it. It was screened as coming from this sender, and is not screened again.
+    Approval(&'a v1::Sender),
+}
+
 impl Calls {
-    /// Serves a write.
-    pub fn write(&self, call: ClientCall, deadline: Instant) -> BoxFuture<'_, Result<Answer, CallError>> {
-        Box::pin(async move {
-            self.check_room(&call)?;
-            let span = self.traced(&call);
-            let answer = self.commit_and_show(call, deadline).await;
-            span.end(&answer);
-            answer
-        })
-    }
-
-    /// From here on there is a write of which others do parts.
-    pub(super) fn traced(&self, call: &ClientCall) -> Span {
-        let is_known = |state: &HubState| state.request(call.request_id).is_some();
-        self.traces.begin("write", call.request_id).whole_unless(|| self.log.read(is_known))
-    }
-
-    async fn commit_and_show(&self, mut call: ClientCall, deadline: Instant) -> Result<Answer, CallError> {
-        let mut write = self.parse(&mut call, deadline).await?;
-        let shows_forum =
-            call.request.endpoint() == Endpoint::Shout && call.params.get("remoteapp") == Some(b"true");
-        let committed = self.commit(&mut call, &mut write, shows_forum, deadline).await?;
-        let lid = call.params.text("msg_id");
-        let mut asked = decoded(&mut call);
-        match committed {
-            Committed::Answered(forum, mut receipt) => {
-                // A page finds its unsent message by this echo, which the log does not keep for a withdrawn post.
-                if receipt.status == WITHDRAWN {
-                    receipt.lid = lid;
-                }
-                self.show_committed(&call, &mut asked, forum, &receipt, deadline).await
-            }
-            Committed::Nothing(forum) => self.show(&call, &mut asked, forum, None, deadline).await,
-            Committed::Held => {
-                // AtomJump's pages take this as an answer, and do not send the message again.
-                let receipt = v1::Receipt { status: ACCEPTED, sid_json: Some("false".to_owned()), lid };
-                let shown =
-                    self.show(&call, &mut asked, self.forum_of(&call), Some(&receipt), deadline).await;
-                Ok(Answer { status: ACCEPTED, ..shown.map_err(|_| Denial::Held)? })
-            }
-        }
-    }
-
     /// Refuses a write that would only wait in line, or for which there is no disk space.
-    pub(super) fn check_room(&self, call: &ClientCall) -> Result<(), CallError> {
+    pub(super) fn check_room(&self, write: &Write) -> Result<(), CallError> {
         if self.log.is_full() || self.waiters.len() >= WAITING_MAX {
             self.log.refusals().count(Resource::Writes);
             return Err(CallError::Overloaded);
         }
-        // What is in the log already takes no more room, and whoever sends it again is told what came of it.
-        let is_known = |state: &HubState| state.request(call.request_id).is_some();
-        let is_post = call.request.endpoint() == Endpoint::Shout;
-        let is_full =
-            is_post && self.forum_of(call).is_some_and(|forum| self.placement.is_out_of_room(forum));
-        if (is_full || self.log.is_short_of_disk()) && !self.log.read(is_known) {
+        let is_full = write.post().is_some()
+            && self.target_of(write).is_some_and(|forum| self.placement.is_out_of_room(forum));
+        // A retry takes no more room, and its client must learn the outcome.
+        if (is_full || self.log.is_short_of_disk()) && !self.is_retry(write) {
             return Err(CallError::DiskFull);
         }
         Ok(())
     }
 
-    /// Has a write executed. `shows_forum`: rows are got ready for whoever is shown it then.
+    /// Takes a write through screening into the log, and waits until its result is committed.
     pub(super) async fn commit(
         &self,
-        call: &mut ClientCall,
         write: &mut Write,
-        shows_forum: bool,
+        original: &Original,
+        purpose: Purpose<'_>,
         deadline: Instant,
     ) -> Result<Committed, CallError> {
-        self.keep_private(call, write)?;
-        let deletes = call.request.endpoint() == Endpoint::HideMessage && !call.params.has("just_typing");
-        if deletes {
-            Box::pin(self.check_deletable(call, deadline)).await?;
-        }
-        let committed = self.commit_as(call, None, write, shows_forum, deadline).await?;
-        if let (Committed::Answered(forum, _), true) = (&committed, deletes) {
-            Box::pin(self.check_deleted(*forum, call, deadline)).await?;
-            Box::pin(self.log_deletion(*forum, call, deadline)).await;
-        }
-        Ok(committed)
-    }
-
-    /// Publishes a held message.
-    pub(crate) async fn commit_approved(
-        &self,
-        mut call: ClientCall,
-        sender: &v1::Sender,
-        deadline: Instant,
-    ) -> Result<Committed, CallError> {
-        let write = self.parse(&mut call, deadline).await?;
-        self.commit_as(&mut call, Some(sender), &write, false, deadline).await
-    }
-
-    async fn commit_as(
-        &self,
-        call: &mut ClientCall,
-        approved: Option<&v1::Sender>,
-        write: &Write,
-        shows_forum: bool,
-        deadline: Instant,
-    ) -> Result<Committed, CallError> {
-        let pictures = &UploadName::all_in(&write.post.text);
-        let agreed_level = self.log.read(HubState::level);
-        // From that level on the log takes them from the message itself.
-        let are_kept_apart = agreed_level < level::PICTURES_OF_MESSAGES;
-        call.request.text_rules = text_rules(agreed_level, call)?;
-        let mut place = self.waiters.register(call.request_id);
-        let (forum, appended) = match self.append_to_forum(call, approved, write, pictures, deadline).await? {
-            Appending::Appended(forum, appended) => (forum, appended),
-            Appending::Nothing(forum) => return Ok(Committed::Nothing(forum)),
-            Appending::Held => return Ok(Committed::Held),
+        let approved = match purpose {
+            Purpose::Approval(sender) => Some(sender),
+            Purpose::Outcome | Purpose::List => None,
         };
+        if approved.is_none() {
+            self.keep_private(write, original)?;
+        }
+        if let Action::Delete(id) = write.action {
+            Box::pin(self.check_deletable(write, id, deadline)).await?;
+        }
+
+        let pictures = &write.post().map(|post| UploadName::all_in(&post.text)).unwrap_or_default();
+        // From that level on, the log takes the pictures from the message itself.
+        let are_kept_apart = self.log.read(HubState::level) < level::PICTURES_OF_MESSAGES;
+        let mut place = self.waiters.register(write.request_id);
+        let (forum, appended) =
+            match self.screen_and_append(write, original, approved, pictures, deadline).await? {
+                Appending::Appended(forum, appended) => (forum, appended),
+                Appending::Nothing(forum) => return Ok(Committed::Nothing(forum)),
+                Appending::Held => return Ok(Committed::Held),
+            };
+
         let task = TaskId::new(appended.task_id).ok_or(CallError::Indeterminate)?;
         let is_answered = appended.receipt.is_some();
         if appended.duplicate {
-            self.follow_first(call.request_id, task, appended.receipt, deadline).await?;
+            self.follow_first(write.request_id, task, appended.receipt, deadline).await?;
         }
         let prepared = async {
-            if shows_forum {
+            if matches!(purpose, Purpose::List) {
                 self.windows.prepare_for(forum, &Need::of(LISTED_MESSAGES), deadline).await;
             }
         };
-        // Rows that are on their way when the answer comes are worth waiting for: it is shown from them.
         let kept = async {
             if are_kept_apart { self.keep_pictures(forum, pictures, deadline).await } else { Ok(()) }
         };
         let (receipt, (), kept) = join!(self.wait(&mut place, forum, is_answered, deadline), prepared, kept);
+        drop(place);
         let receipt = receipt?;
         kept?;
+
+        if let Action::Delete(id) = write.action {
+            Box::pin(self.check_deleted(forum, id, deadline)).await?;
+            Box::pin(self.log_deletion(forum, write, id, deadline)).await;
+        }
         Ok(Committed::Answered(forum, receipt))
     }
 
@@ -225,31 +167,32 @@ impl Calls {
         }
     }
 
-    /// Appends the task to the call's forum. If the forum is closed or its site changes in this very moment, all is decided again.
-    async fn append_to_forum(
+    /// Screens a write, and holds it or appends it. If its forum is closed or its site changes meanwhile, it starts again.
+    async fn screen_and_append(
         &self,
-        call: &mut ClientCall,
+        write: &mut Write,
+        original: &Original,
         approved: Option<&v1::Sender>,
-        write: &Write,
         pictures: &BTreeSet<UploadName>,
         deadline: Instant,
     ) -> Result<Appending, CallError> {
+        let rules = text_rules(self.log.read(HubState::level), write.post())?;
         for _ in 0..APPENDS_MAX {
-            if call.opens.is_none() {
+            if write.opens().is_none() {
                 self.log.fresh(deadline).await?;
             }
-            let known = self.forum_of(call);
-            if approved.is_none() && self.is_shut_out(call, deadline).await? {
+            let known = self.target_of(write);
+            if approved.is_none() && self.is_shut_out(write, deadline).await? {
                 return Ok(Appending::Nothing(known));
             }
-            let (site, verdict) = self.screen(call, write, approved, deadline).await?;
+            let (site, verdict) = self.screen(write, original, approved, deadline).await?;
             let sender = match verdict {
                 Verdict::Publish(sender) => sender,
                 Verdict::Ignore => return Ok(Appending::Nothing(known)),
                 Verdict::Hold(hold) => {
                     let forum =
-                        if pictures.is_empty() { None } else { self.open_in(site, call, deadline).await? };
-                    if !Box::pin(self.hold(call.request_id, hold, deadline)).await? {
+                        if pictures.is_empty() { None } else { self.open_in(site, write, deadline).await? };
+                    if !Box::pin(self.hold(write.request_id, hold, deadline)).await? {
                         continue;
                     }
                     // Only now: the leader removes an image that is kept for a forum, and that nothing shows.
@@ -259,14 +202,15 @@ impl Calls {
                     return Ok(Appending::Held);
                 }
             };
-            let Some(forum) = self.open_in(site, call, deadline).await? else {
+            let Some(forum) = self.open_in(site, write, deadline).await? else {
                 return Ok(Appending::Nothing(None));
             };
             // Another hub has opened it before this one knew, so it may have a password or an owner.
-            if known.is_none() && approved.is_none() && self.is_shut_out(call, deadline).await? {
+            if known.is_none() && approved.is_none() && self.is_shut_out(write, deadline).await? {
                 return Ok(Appending::Nothing(Some(forum)));
             }
-            if let Some(appended) = self.append(forum, call, sender, pictures, deadline).await? {
+            let encoded = self.encode(write, forum, rules, pictures);
+            if let Some(appended) = self.append(encoded, sender, deadline).await? {
                 return Ok(Appending::Appended(forum, appended));
             }
             // This hub may not know yet what has changed.
@@ -276,10 +220,11 @@ impl Calls {
     }
 
     /// Whether a write is answered as if nothing was asked, as AtomJump does without a password. Other exclusions are errors.
-    async fn is_shut_out(&self, call: &ClientCall, deadline: Instant) -> Result<bool, CallError> {
-        let Some(key) = call.forum else { return Ok(false) };
-        let (session_id, now) = (&call.request.session_id, self.log.now());
-        let name = call.opens.as_ref().map_or(&[][..], |opening| &opening.name);
+    async fn is_shut_out(&self, write: &Write, deadline: Instant) -> Result<bool, CallError> {
+        let key = write.forum.key;
+        let session_id = &write.client.session_id;
+        let now = self.log.now();
+        let name = write.opens().unwrap_or_default();
         let named = Scope::of_prefix(name);
         let is_so = |state: &HubState| match state.access(
             Principal::Session(state.session(session_id).map(Arc::as_ref)),
@@ -307,110 +252,43 @@ impl Calls {
         self.log.read(is_so)
     }
 
-    /// The call's forum, opened if the call opens one, and entered in its site.
-    async fn open_in(
+    /// Turns a screened write into its task. Nothing changes the write after this step.
+    fn encode(
         &self,
-        site: Option<Scope>,
-        call: &ClientCall,
-        deadline: Instant,
-    ) -> Result<Option<ForumId>, CallError> {
-        let Some(opening) = &call.opens else { return Ok(self.forum_of(call)) };
-        let forum = self.open(call, opening, site, deadline).await?;
-        if let Some((site, key)) = site.zip(call.forum)
-            && self.log.read(|state| state.sites().of_forum(key).is_none())
-        {
-            Box::pin(self.enter_in_site(site, key, &opening.name, deadline)).await?;
-        }
-        Ok(Some(forum))
-    }
-
-    /// It is committed: nobody may be told that nothing was written, and who can be shown it within the time is. A hub that has only
-    /// just come does not know yet where the peers are.
-    async fn show_committed(
-        &self,
-        call: &ClientCall,
-        asked: &mut Call,
+        write: &Write,
         forum: ForumId,
-        receipt: &v1::Receipt,
-        deadline: Instant,
-    ) -> Result<Answer, CallError> {
-        loop {
-            match self.show(call, asked, Some(forum), Some(receipt), deadline).await {
-                Ok(answer) => return Ok(answer),
-                Err(_) if Instant::now() + SHOW_AGAIN < deadline => sleep(SHOW_AGAIN).await,
-                Err(_) => return Err(CallError::Pending),
-            }
+        text_rules: u32,
+        pictures: &BTreeSet<UploadName>,
+    ) -> Encoded {
+        let (mut request, params) = write.encode();
+        request.text_rules = text_rules;
+        request.moderates = self.acts_as_moderator(forum, write);
+        Encoded {
+            id: write.request_id,
+            forum,
+            is_post: write.post().is_some(),
+            moderates: request.moderates,
+            call: Call::of(&request, params, Some(forum), Given::default(), HubTime(0)),
+            task: v1::AppendTask {
+                forum_id: forum.get(),
+                request: request.encode_to_vec().into(),
+                session_id: request.session_id,
+                creates_message: write.creates_message(),
+                named_message: write.typing_id().map_or(0, MessageId::get),
+                uploads: pictures.iter().map(|name| name.to_wire()).collect(),
+            },
         }
     }
 
-    /// The forum of this call; opened on the least loaded peers if nobody has opened it yet.
-    async fn open(
-        &self,
-        call: &ClientCall,
-        opening: &Opening,
-        site: Option<Scope>,
-        deadline: Instant,
-    ) -> Result<ForumId, CallError> {
-        let key = call.forum.ok_or(CallError::Full("no forum"))?;
-        if let Some(forum) = self.forum_of(call) {
-            return Ok(forum);
-        }
-        let site_name =
-            self.log.read(|state| Some(state.sites().site(site?)?.settings.as_ref()?.name.clone()));
-        let title =
-            site_name.map_or_else(|| new_rows::title(&opening.name), |name| new_rows::clean_title(&name));
-        let is_confined = || self.log.read(|state| state.confinement_of(key, site).confined);
-        loop {
-            let was_confined = is_confined();
-            let replicas = self.placement.choose_by(was_confined, deadline).await;
-            if replicas.is_empty() {
-                return Err(if self.placement.lacks_disk(was_confined) {
-                    CallError::DiskFull
-                } else {
-                    CallError::NoPeer
-                });
-            }
-            let open = v1::OpenForum {
-                key: key.0.to_vec().into(),
-                replicas: replicas.iter().map(|peer| peer.get()).collect(),
-                title: title.clone(),
-                decays_at_s: new_rows::decay_time(&opening.general, self.log.now()),
-                site: site.map(|site| site.to_bytes()).unwrap_or_default(),
-                name: site.map(|_| String::from_utf8_lossy(&opening.name).into_owned()).unwrap_or_default(),
-                confinement: None,
-            };
-            let error = match self.log.propose(open, deadline.saturating_duration_since(Instant::now())).await
-            {
-                Ok(opened) => return ForumId::new(opened.forum_id).ok_or(CallError::Indeterminate),
-                Err(error) => error,
-            };
-            // It may have been confined a moment ago, through another hub.
-            let is_refused = matches!(error, ProposeError::Rejected(_));
-            if !(is_refused && !was_confined && self.log.fresh(deadline).await.is_ok() && is_confined()) {
-                return Err(not_opened(&error));
-            }
-        }
-    }
-
-    /// `None`: there is no such forum any more, or the log does not admit the sender.
+    /// Proposes a task. Returns `None` if its forum is gone, or if the log does not admit the sender.
     async fn append(
         &self,
-        forum: ForumId,
-        call: &ClientCall,
+        encoded: Encoded,
         sender: Option<v1::Sender>,
-        pictures: &BTreeSet<UploadName>,
         deadline: Instant,
     ) -> Result<Option<v1::TaskAppended>, CallError> {
-        let request = self.request_in(forum, call);
-        let append = v1::AppendTask {
-            forum_id: forum.get(),
-            request: request.encode_to_vec().into(),
-            session_id: call.request.session_id.clone(),
-            creates_message: call.creates_message,
-            named_message: call.named_message.map_or(0, |id| id.get()),
-            uploads: pictures.iter().map(|name| name.to_wire()).collect(),
-        };
-        match self.propose_write(call.request_id, forum, (append, sender), &request, deadline).await {
+        let id = encoded.id;
+        match self.propose_write(encoded, sender, deadline).await {
             Ok(appended) => Ok(Some(appended)),
             Err(ProposeError::Rejected(no))
                 if matches!(no.code(), RejectionCode::UnknownForum | RejectionCode::NotCaughtUp) =>
@@ -420,11 +298,7 @@ impl Calls {
             // It is in the log for another forum, and a resend is answered from its receipt.
             Err(ProposeError::Rejected(no))
                 if no.code() == RejectionCode::Malformed
-                    && self
-                        .log
-                        .find(deadline, |state| state.request(call.request_id).map(drop))
-                        .await?
-                        .is_some() =>
+                    && self.log.find(deadline, |state| state.request(id).map(drop)).await?.is_some() =>
             {
                 Err(CallError::Pending)
             }
@@ -432,22 +306,15 @@ impl Calls {
         }
     }
 
-    /// The request as it goes into the log. That an owner or a moderator removes a message, or writes where perhaps not everybody may, is the hubs'
-    /// to say: volunteers know no accounts. No page of another site does it by an owner's cookie.
-    pub(super) fn request_in<'a>(&self, forum: ForumId, call: &'a ClientCall) -> Cow<'a, v1::ClientRequest> {
-        let request = &call.request;
-        let is_owners = |state: &HubState| {
-            let matters = match request.endpoint() {
-                Endpoint::HideMessage => true,
-                Endpoint::Shout => state.forum(forum).is_some_and(|forum| !forum.access.is_writable),
-                _ => false,
-            };
-            matters && state.level() >= level::MODERATION && state.moderates(&request.session_id, forum)
+    /// Returns whether a write uses a moderator's rights. Hubs must tell peers so, because peers know no accounts.
+    pub(super) fn acts_as_moderator(&self, forum: ForumId, write: &Write) -> bool {
+        let moderates = |state: &HubState| {
+            // A post needs these rights only where not everybody may write.
+            let matters =
+                write.post().is_none() || state.forum(forum).is_some_and(|forum| !forum.access.is_writable);
+            matters && state.level() >= level::MODERATION && state.moderates(&write.client.session_id, forum)
         };
-        if !call.is_foreign && self.log.read(is_owners) {
-            return Cow::Owned(v1::ClientRequest { moderates: true, ..request.clone() });
-        }
-        Cow::Borrowed(request)
+        !write.client.is_foreign && self.log.read(moderates)
     }
 
     /// This request was sent before, perhaps through another hub: waits for the same task.
@@ -475,16 +342,16 @@ impl Calls {
 enum Appending {
     /// It is in the log.
     Appended(ForumId, v1::TaskAppended),
-    /// There is nothing to change: nobody has opened the forum and this call opens none, or the forum's password was not given.
+    /// There is nothing to change: nobody has opened the forum and the write opens none, or the forum's password was not given.
     Nothing(Option<ForumId>),
     /// It waits for approval.
     Held,
 }
 
 /// The newest rules that all hubs know. The earlier ones cut a message, so one that the chat page of those hubs would not send waits.
-fn text_rules(agreed_level: u32, call: &ClientCall) -> Result<u32, CallError> {
+fn text_rules(agreed_level: u32, post: Option<&Post>) -> Result<u32, CallError> {
     // A hub that knows no replies would take a peer's annotation for a lie.
-    if agreed_level < level::CONVERSATIONS && call.params.non_empty("reply_to").is_some() {
+    if agreed_level < level::CONVERSATIONS && post.is_some_and(|post| post.reply_to.is_some()) {
         return Err(CallError::Upgrading);
     }
     match agreed_level {
@@ -492,9 +359,10 @@ fn text_rules(agreed_level: u32, call: &ClientCall) -> Result<u32, CallError> {
         level::COMPLETE_TEXT.. => return Ok(2),
         _ => {}
     }
-    let [message, name] = ["message", "your_name"].map(|field| call.params.text(field).unwrap_or_default());
-    let name = php_params::text(&php_params::decode(name.as_bytes())).chars().count().max("Anon 07".len());
-    let (chars, escaped) = (message.chars().count(), message.matches(['<', '&']).count());
+    let name = post.map_or(0, |post| post.name.chars().count()).max("Anon 07".len());
+    let message = post.map_or("", |post| post.text.as_str());
+    let chars = message.chars().count();
+    let escaped = message.matches(['<', '&']).count();
     // Their columns have 512 and 1,024 characters, and the markup has the name three times.
     match chars + name <= 507 && chars + 4 * escaped + 3 * name <= 874 {
         true => Ok(u32::from(agreed_level >= level::TYPED_TEXT)),
@@ -502,16 +370,6 @@ fn text_rules(agreed_level: u32, call: &ClientCall) -> Result<u32, CallError> {
             "a message and its author's name can have 507 characters until all hubs of this server have been upgraded",
         )),
     }
-}
-
-fn not_opened(error: &ProposeError) -> CallError {
-    not_agreed(error, |rejection| match rejection.code() {
-        RejectionCode::Full => CallError::Full("no more forums can be opened"),
-        code => {
-            tracing::warn!(?code, "a forum could not be opened");
-            CallError::NoPeer
-        }
-    })
 }
 
 fn not_appended(error: &ProposeError) -> CallError {

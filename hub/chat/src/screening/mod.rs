@@ -1,6 +1,7 @@
 //! Decides whether a write is published, held or refused, before it enters the log. Reads the state, and changes nothing.
 
 mod challenge;
+mod compat;
 pub mod filters;
 pub mod origins;
 mod policy;
@@ -8,9 +9,11 @@ mod pressure;
 mod verdict;
 mod words;
 
+pub use compat::check_revision;
 pub use loop_atomjump::post::set_recipient;
 pub use pressure::Pressure;
-pub use verdict::{Hold, Screening, Verdict, address_hash, check_revision, scope_of};
+pub(crate) use verdict::screen_revision;
+pub use verdict::{Hold, Screening, Verdict, address_hash, scope_of};
 
 /// Longest name of a site's forum. Hubs store these.
 pub const FORUM_NAME_BYTES_MAX: usize = 1024;

@@ -4,14 +4,14 @@ use std::net::IpAddr;
 
 use loop_atomjump::{
     Message, Revision, clean_name,
-    post::{Post, Recipient, remove_name, remove_recipient, set_team_as_recipient},
+    post::{Addressing, Post, Recipient},
 };
-use loop_hub_gateway::ClientCall;
+use loop_hub_gateway::write::{Client, SessionKind, Write};
 use loop_net::callers::network;
 use loop_proto::{
     ids::{ForumKey, HubTime, MessageId},
     sites::{Denial, Scope},
-    v1::{self, Endpoint},
+    v1,
 };
 use loop_raft_store::machine::{
     HubState,
@@ -53,15 +53,17 @@ pub fn address_hash(state: &HubState, scope: Scope, name: Option<&[u8]>, from: I
 }
 
 /// Checks an edit or a reaction. Without its `row`, only the standing of its author is checked.
-pub fn check_revision(
+pub(crate) fn screen_revision(
     state: &HubState,
-    call: &ClientCall,
+    write: &Write,
     (revision, row): (&Revision, Option<&v1::MessageStored>),
     now: HubTime,
 ) -> Result<(), Denial> {
-    let Some(screening) = Screening::of(state, call, now)? else { return Ok(()) };
-    let session_id = &call.request.session_id;
-    let sender = v1::Sender { to_staff: false, ..screening.sender(call, &Post::default()) };
+    let Some(screening) = Screening::new(state, &write.client, write.forum.key, None, now)? else {
+        return Ok(());
+    };
+    let session_id = &write.client.session_id;
+    let sender = v1::Sender { to_staff: false, ..screening.sender(write, &Post::default()) };
     state.check_standing(session_id, &sender, now)?;
     let exists = |key: Key| state.sites().get(&key).is_some();
     let (scope, user) = (screening.scope, state.user_of(session_id).unwrap_or(0));
@@ -99,11 +101,16 @@ pub struct Screening<'a> {
 
 impl<'a> Screening<'a> {
     /// Checks what holds for every kind of write. `None`: nobody moderates the forum.
-    pub fn of(state: &'a HubState, call: &ClientCall, now: HubTime) -> Result<Option<Self>, Denial> {
-        let Some(key) = call.forum else { return Ok(None) };
-        let name = call.opens.as_ref().map(|opening| &opening.name[..]);
+    /// `name` is given if the write may create the forum.
+    pub(crate) fn new(
+        state: &'a HubState,
+        client: &Client,
+        key: ForumKey,
+        name: Option<&[u8]>,
+        now: HubTime,
+    ) -> Result<Option<Self>, Denial> {
         let scope = scope_of(state, key, name);
-        if state.is_of_other_site(&call.request.session_id, scope) {
+        if state.is_of_other_site(&client.session_id, scope) {
             return Err(Denial::OtherSite);
         }
         let Some(scope) = scope else {
@@ -112,7 +119,7 @@ impl<'a> Screening<'a> {
             return if is_refused { Err(Denial::SitesOnly) } else { Ok(None) };
         };
         let screening = Self { state, scope, site: state.sites().site(scope), now };
-        match screening.settings().zip(call.foreign_origin()) {
+        match screening.settings().zip(client.foreign_origin.as_deref()) {
             Some((settings, origin)) if !origins::allows(&settings.origins, origin) => Err(Denial::Origin),
             _ => Ok(Some(screening)),
         }
@@ -123,38 +130,46 @@ impl<'a> Screening<'a> {
         self.site.map(|_| self.scope)
     }
 
-    /// Decides. In a site it also fills in the request's recipient and name, which are the hubs' to say.
-    pub fn verdict(&self, call: &mut ClientCall, pressure: &Pressure) -> Result<Verdict, Denial> {
-        self.verdict_on(call, &Post::from_form(&call.params), pressure)
-    }
-
-    pub(crate) fn verdict_on(
-        &self,
-        call: &mut ClientCall,
-        post: &Post,
-        pressure: &Pressure,
-    ) -> Result<Verdict, Denial> {
-        if call.request.endpoint() != Endpoint::Shout || self.state.request(call.request_id).is_some() {
-            return Ok(Verdict::Publish(None));
-        }
+    /// Decides on a write. In a site, it also sets how a post is addressed, and keeps a signed-on author to the session's name.
+    pub(crate) fn screen(&self, write: &mut Write, pressure: &Pressure) -> Result<Verdict, Denial> {
+        let is_new = self.state.request(write.request_id).is_none();
+        let Some(post) = write.post().filter(|_| is_new) else { return Ok(Verdict::Publish(None)) };
         if post.says_nothing() {
-            return Ok(self.withdrawal(call));
+            return Ok(self.withdrawal(write));
         }
-        if self
-            .state
-            .sites()
-            .get(&Key { scope: self.scope, kind: Kind::Held, id: call.request_id.0 })
-            .is_some()
-        {
+        let held = Key { scope: self.scope, kind: Kind::Held, id: write.request_id.0 };
+        if self.state.sites().get(&held).is_some() {
             return Ok(Verdict::Hold(None));
         }
-        let sender = self.sender(call, post);
-        self.complete(call, &sender);
+
+        let sender = self.sender(write, post);
+        let addressing = self.addressing(write, &sender);
+        let verdict = self.verdict_on_post(write, post, sender, pressure)?;
+
+        let has_fixed_name = self.site.is_some() && self.is_signed_in(&write.client.session_id);
+        if let Some(post) = write.post_mut() {
+            if has_fixed_name {
+                post.name.clear();
+            }
+            if let Some(addressing) = addressing {
+                post.addressing = addressing;
+            }
+        }
+        Ok(verdict)
+    }
+
+    fn verdict_on_post(
+        &self,
+        write: &Write,
+        post: &Post,
+        sender: v1::Sender,
+        pressure: &Pressure,
+    ) -> Result<Verdict, Denial> {
         if post.is_typing {
-            let is_shown = self.is_typing_shown(call, post, &sender, pressure);
+            let is_shown = self.is_typing_shown(write, post, &sender, pressure);
             return Ok(if is_shown { Verdict::Publish(None) } else { Verdict::Ignore });
         }
-        let reason = match self.ruling_on_post(call, post, &sender, pressure)? {
+        let reason = match self.ruling_on_post(write, post, &sender, pressure)? {
             Ruling::Allow => return Ok(Verdict::Publish(Some(sender))),
             Ruling::Hold(reason) => reason,
             Ruling::Refuse(denial) => return Err(denial),
@@ -162,16 +177,17 @@ impl<'a> Screening<'a> {
         if !self.state.has_room_to_hold(self.scope, sender.address, 0) {
             return Err(Denial::InboxFull);
         }
-        let message = Some(held_message(call, post, sender, reason));
+        let message = Some(held_message(write, post, sender, reason));
         Ok(Verdict::Hold(Some(Box::new(v1::HoldMessage { scope: self.scope.to_bytes(), message }))))
     }
 
     /// An empty message takes back a notice of typing. No rule applies to that, so it must do nothing else.
-    fn withdrawal(&self, call: &mut ClientCall) -> Verdict {
-        remove_name(&mut call.request);
-        let forum = call.forum.and_then(|key| self.state.forum_by_key(key));
-        match forum.zip(call.named_message) {
-            Some((forum, id)) if self.state.is_typing(&call.request.session_id, forum, id) => {
+    fn withdrawal(&self, write: &mut Write) -> Verdict {
+        if let Some(post) = write.post_mut() {
+            post.name.clear();
+        }
+        match self.state.forum_by_key(write.forum.key).zip(write.typing_id()) {
+            Some((forum, id)) if self.state.is_typing(&write.client.session_id, forum, id) => {
                 Verdict::Publish(None)
             }
             _ => Verdict::Ignore,
@@ -190,11 +206,11 @@ impl<'a> Screening<'a> {
         self.state.user_of(session_id).is_some_and(|user| self.state.sites().of_identity(user).is_some())
     }
 
-    fn sender(&self, call: &ClientCall, post: &Post) -> v1::Sender {
-        let session_id = &call.request.session_id;
+    fn sender(&self, write: &Write, post: &Post) -> v1::Sender {
+        let session_id = &write.client.session_id;
         let kept = self.state.session(session_id).map_or("", |session| &session.name);
-        let name = if self.is_signed_in(session_id) { kept.to_owned() } else { post.shown_name(kept) };
-        let desk = self.site.filter(|site| site.desk).and(call.forum);
+        let name = if self.is_signed_in(session_id) { kept.to_owned() } else { post.cleaned_name(kept) };
+        let desk = self.site.filter(|site| site.desk).map(|_| write.forum.key);
         let asks_desk = desk.is_some() && !self.state.is_of_team(self.scope, session_id);
         let own = desk.and_then(|key| self.state.sites().forum(self.scope, key));
         let is_visitor = |user| own.is_some_and(|forum| [forum.visitor, forum.holder()].contains(&user));
@@ -205,61 +221,50 @@ impl<'a> Screening<'a> {
             _ => 0,
         };
         let is_staff = self.site.is_some_and(|site| SiteRole::of(site, recipient) > SiteRole::Visitor);
-        let proof = self.site.zip(call.params.text("proof"));
+        let proof = self.site.zip(write.client.proof.as_deref());
         v1::Sender {
             scope: self.scope.to_bytes(),
             site_version: self.site.map_or(0, |site| site.version),
-            address: address_hash(self.state, self.scope, call.forum_name(), call.from),
+            address: address_hash(self.state, self.scope, write.forum.name.as_deref(), write.client.address),
             name,
-            sessionless: call.is_sessionless(),
+            sessionless: write.client.session_kind == SessionKind::Unnamed,
             has_proof: proof.is_some_and(|(site, proof)| {
-                challenge::verify(&site.secret, call.request_id, self.now.seconds(), &proof)
+                challenge::verify(&site.secret, write.request_id, self.now.seconds(), proof)
             }),
             to_staff: self.site.is_some() && self.is_visitor(session_id) && (to_all_staff || is_staff),
             recipient,
             approved: false,
-            page: self.page(call).unwrap_or_default(),
+            page: self.page(write).unwrap_or_default(),
             addressed: Vec::new(),
         }
     }
 
     /// Where a message was written, if links may lead there.
-    fn page(&self, call: &ClientCall) -> Option<String> {
+    fn page(&self, write: &Write) -> Option<String> {
         let allowed = &self.settings()?.origins;
-        origins::own_page(allowed, &call.params.text("clientremoteurl").filter(|_| !allowed.is_empty())?)
+        origins::own_page(allowed, write.page_url.as_deref().filter(|_| !allowed.is_empty())?)
     }
 
-    fn complete(&self, call: &mut ClientCall, sender: &v1::Sender) {
-        let Some(site) = self.site else { return };
-        if self.is_signed_in(&call.request.session_id) {
-            remove_name(&mut call.request);
-        }
-        // Not to the forum's subscribers, who need not be of the staff. Moderators read it in the inbox.
+    /// Returns how a site addresses the row of a post, if that differs from what its author has asked for.
+    fn addressing(&self, write: &Write, sender: &v1::Sender) -> Option<Addressing> {
+        let site = self.site?;
+        let is_answer_to = |visitor| {
+            self.state.is_of_team(self.scope, &write.client.session_id)
+                && self.state.sites().conversation(self.scope, visitor, write.forum.key).is_some()
+        };
         match sender.recipient {
-            0 if site.desk => remove_recipient(&mut call.request),
-            0 if sender.to_staff => set_team_as_recipient(&mut call.request, site.owner),
+            0 if site.desk => Some(Addressing::WholeForum),
+            // It must not go to the forum's subscribers, who need not be of the staff. Moderators read it in the inbox.
+            0 if sender.to_staff => Some(Addressing::Team(site.owner)),
             // The team shares its answers too, so their rows get the same mark.
-            visitor @ 1..
-                if self.state.is_of_team(self.scope, &call.request.session_id)
-                    && call.forum.is_some_and(|key| {
-                        self.state.sites().conversation(self.scope, visitor, key).is_some()
-                    }) =>
-            {
-                set_team_as_recipient(&mut call.request, visitor)
-            }
-            _ => {}
+            visitor @ 1.. if is_answer_to(visitor) => Some(Addressing::Team(visitor)),
+            _ => None,
         }
     }
 
     /// A notice shows a name, so it must be one that a message could show.
-    fn is_typing_shown(
-        &self,
-        call: &ClientCall,
-        post: &Post,
-        sender: &v1::Sender,
-        pressure: &Pressure,
-    ) -> bool {
-        let session_id = &call.request.session_id;
+    fn is_typing_shown(&self, write: &Write, post: &Post, sender: &v1::Sender, pressure: &Pressure) -> bool {
+        let session_id = &write.client.session_id;
         let is_newcomer = self.state.is_newcomer(self.scope, session_id, self.now);
         let is_admitted =
             self.state.admit(session_id, &v1::Sender { has_proof: true, ..sender.clone() }, self.now).is_ok();
@@ -290,12 +295,12 @@ impl<'a> Screening<'a> {
     /// What the log would say of a message, and then the settings.
     fn ruling_on_post(
         &self,
-        call: &ClientCall,
+        write: &Write,
         post: &Post,
         sender: &v1::Sender,
         pressure: &Pressure,
     ) -> Result<Ruling, Denial> {
-        let session_id = &call.request.session_id;
+        let session_id = &write.client.session_id;
         let is_over_budget = match self.state.admit(session_id, sender, self.now) {
             Ok(()) => {
                 !sender.has_proof
@@ -312,9 +317,9 @@ impl<'a> Screening<'a> {
             return Ok(ruling);
         }
         pressure.turn_away(self.scope);
-        match self.site.filter(|_| call.params.non_empty("proof").is_some()) {
+        match self.site.filter(|_| write.client.proof.is_some()) {
             Some(site) => {
-                Err(Denial::Pressure(challenge::issue(&site.secret, call.request_id, self.now.seconds())))
+                Err(Denial::Pressure(challenge::issue(&site.secret, write.request_id, self.now.seconds())))
             }
             None => Ok(policy::hold(act, audience, "flood")),
         }
@@ -331,10 +336,10 @@ impl<'a> Screening<'a> {
     }
 }
 
-fn held_message(call: &ClientCall, post: &Post, sender: v1::Sender, reason: &str) -> v1::HeldMessage {
+fn held_message(write: &Write, post: &Post, sender: v1::Sender, reason: &str) -> v1::HeldMessage {
     v1::HeldMessage {
-        forum: String::from_utf8_lossy(call.forum_name().unwrap_or_default()).into_owned(),
-        session_id: call.request.session_id.clone(),
+        forum: String::from_utf8_lossy(write.forum.name.as_deref().unwrap_or_default()).into_owned(),
+        session_id: write.client.session_id.clone(),
         name: sender.name,
         address: sender.address,
         sessionless: sender.sessionless,
@@ -344,8 +349,8 @@ fn held_message(call: &ClientCall, post: &Post, sender: v1::Sender, reason: &str
         recipient: sender.recipient,
         reply_to: post.reply_to.map_or(0, MessageId::get),
         reply_name: clean_name(&post.reply_name),
-        base_url: call.request.base_url.clone(),
-        payment_page: call.request.payment_page,
+        base_url: write.client.base_url.clone(),
+        payment_page: write.client.payment_page,
         page: sender.page,
         // The log fills these in.
         at_s: 0,

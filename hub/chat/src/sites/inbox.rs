@@ -11,14 +11,16 @@ use data_encoding::HEXLOWER;
 use futures::{StreamExt, stream};
 use loop_atomjump::{
     Message, display_name,
-    post::{Post, set_recipient, set_team_as_recipient},
+    post::{Addressing, Post, Recipient},
 };
-use loop_hub_gateway::{CallError, ClientCall, Opening, SiteError};
+use loop_hub_gateway::{
+    CallError, SiteError,
+    write::{Action, Client, SessionKind, Target, Write},
+};
 use loop_proto::{
     ids::{ForumKey, MessageId, RequestId},
-    php_params::{self, Limits, Params},
     sites::Scope,
-    v1::{self, Endpoint},
+    v1,
 };
 use loop_raft_store::machine::{
     HubState,
@@ -176,8 +178,8 @@ pub(super) async fn approve(cx: &Context<'_>, id: &str) -> Reply {
     let Value::Held(held) = &entry.value else {
         return Err(SiteError::Invalid("only held messages are approved".to_owned()));
     };
-    let mut call = replay(held, RequestId(entry.key.id));
-    let key = ForumKey::of_name(held.forum.as_bytes());
+    let mut write = write_of(held, &site, RequestId(entry.key.id));
+    let key = write.forum.key;
     // Only its heir can write in the forum that a guest has handed over.
     let user_id = cx.read(|state| {
         let own = state.sites().forum(scope, key).filter(|forum| forum.visitor == held.user_id);
@@ -185,16 +187,10 @@ pub(super) async fn approve(cx: &Context<'_>, id: &str) -> Reply {
     });
     if cx.read(|state| state.user_of(&held.session_id)) != Some(user_id) && user_id != 0 {
         // A login, a restore or old age has ended the session. No browser has a session with the new key.
-        call.request.session_id = HEXLOWER.encode(&entry.key.id);
-        let next_session_id = call.request.session_id.clone();
+        write.client.session_id = HEXLOWER.encode(&entry.key.id);
+        let next_session_id = write.client.session_id.clone();
         let resume = v1::SignInUser { user_id, next_session_id, ..Default::default() };
         cx.sign_in(resume).await?;
-    }
-    if held.to_staff && !site.desk {
-        match held.recipient {
-            0 => set_team_as_recipient(&mut call.request, site.owner),
-            one => set_recipient(&mut call.request, one),
-        }
     }
     if cx.read(|state| crate::screening::scope_of(state, key, Some(held.forum.as_bytes()))) != Some(scope) {
         return Err(SiteError::Conflict("its forum has left the site".to_owned()));
@@ -211,7 +207,7 @@ pub(super) async fn approve(cx: &Context<'_>, id: &str) -> Reply {
         page,
         ..Default::default()
     };
-    match cx.calls.commit_approved(call, &sender, cx.deadline).await {
+    match cx.calls.submit_approved(write, &sender, cx.deadline).await {
         Ok(Committed::Answered(_, v1::Receipt { sid_json: Some(_), .. })) | Err(CallError::Pending) => {}
         Ok(_) => return Err(SiteError::Conflict("only the owners write in its forum".to_owned())),
         Err(error) => return Err(error.into()),
@@ -220,31 +216,34 @@ pub(super) async fn approve(cx: &Context<'_>, id: &str) -> Reply {
     Ok(v1::SiteReply::default())
 }
 
-/// The call that its author has made.
-fn replay(held: &v1::HeldMessage, request_id: RequestId) -> ClientCall {
+/// Rebuilds the write of a held message.
+fn write_of(held: &v1::HeldMessage, site: &v1::SiteRecord, request_id: RequestId) -> Write {
     let mut post = Post::new(&held.name, &held.text);
-    (post.reply_to, post.reply_name) = (MessageId::new(held.reply_to), held.reply_name.clone());
-    let fields = post.to_form();
-    let fields = fields.iter().map(|(name, value)| (*name, value.as_slice()));
-    let form = php_params::form(fields.chain([("passcode", held.forum.as_bytes())]));
-    ClientCall {
-        forum: Some(ForumKey::of_name(held.forum.as_bytes())),
-        request_id,
-        from: IpAddr::V4(Ipv4Addr::UNSPECIFIED),
-        is_foreign: false,
-        params: Params::parse(b"", form.as_bytes(), Limits::default()).unwrap_or_default(),
-        request: v1::ClientRequest {
-            endpoint: Endpoint::Shout.into(),
-            form: form.into(),
-            session_id: held.session_id.clone(),
-            base_url: held.base_url.clone(),
-            payment_page: held.payment_page,
-            ..Default::default()
-        },
-        creates_message: true,
-        named_message: None,
-        opens: Some(Opening { name: held.forum.clone().into(), general: Default::default() }),
+    post.reply_to = MessageId::new(held.reply_to);
+    post.reply_name.clone_from(&held.reply_name);
+    // At a desk, the whole forum is private.
+    if held.to_staff && !site.desk {
+        if held.recipient == 0 {
+            post.recipient = Recipient::Staff;
+            post.addressing = Addressing::Team(site.owner);
+        } else {
+            post.recipient = Recipient::User(held.recipient);
+        }
     }
+    // The facts that only screening needs were not kept.
+    let client = Client {
+        session_id: held.session_id.clone(),
+        session_kind: SessionKind::Named,
+        address: IpAddr::V4(Ipv4Addr::UNSPECIFIED),
+        is_foreign: false,
+        foreign_origin: None,
+        stated_site: None,
+        proof: None,
+        base_url: held.base_url.clone(),
+        payment_page: held.payment_page,
+        headers: Vec::new(),
+    };
+    Write::new(request_id, client, Target::named(&held.forum), Action::Post(post))
 }
 
 pub(super) async fn dismiss(cx: &Context<'_>, id: &str) -> Reply {
@@ -261,4 +260,25 @@ pub(super) async fn dismiss_held(cx: &Context<'_>) -> Reply {
     let held: Vec<_> = held.map(|entry| entry.to_wire()).collect();
     cx.change(scope, 0, cx.event(scope, "dismiss_held", format!("{} messages", held.len())), held).await?;
     Ok(v1::SiteReply::default())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_approved_message_to_the_staff_stays_private() {
+        for (desk, to_staff, recipient, whisper_to) in [
+            (false, false, 0, None),
+            (false, true, 0, Some("0.0.0.1:7")),
+            (false, true, 8, Some(":8")),
+            (true, true, 0, None),
+        ] {
+            let site = v1::SiteRecord { desk, owner: 7, ..Default::default() };
+            let held = v1::HeldMessage { to_staff, recipient, ..Default::default() };
+            let (_, form) = write_of(&held, &site, RequestId([0; 16])).encode();
+            assert_eq!(form.text("whisper_to").as_deref(), whisper_to);
+            assert!(!form.has("whisper_site"), "the forum's subscribers would read it");
+        }
+    }
 }

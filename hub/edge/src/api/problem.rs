@@ -11,7 +11,7 @@ use tonic::{Code, Status};
 use crate::{
     answer::{self, Answer},
     body::BodyError,
-    gateway::CallError,
+    gateway::{AccessRefusal, CallError},
     programs::status,
     shim::Refusal,
 };
@@ -71,11 +71,10 @@ pub fn of(refused: &Status) -> Answer {
         "TOO_SLOW" => StatusCode::REQUEST_TIMEOUT,
         "TOO_LONG" => StatusCode::PAYLOAD_TOO_LARGE,
         "URL_TOO_LONG" => StatusCode::URI_TOO_LONG,
-        "KEY_REUSED" => StatusCode::UNPROCESSABLE_ENTITY,
         "PROOF_OF_WORK" => StatusCode::PRECONDITION_REQUIRED,
         "OVERLOADED" | "FULL" => StatusCode::SERVICE_UNAVAILABLE,
         "PENDING" | "INDETERMINATE" | "TIMEOUT" => StatusCode::GATEWAY_TIMEOUT,
-        _ => status,
+        reason => AccessRefusal::of_reason(reason).map_or(status, |refusal| refusal.statuses().0),
     };
     let mut answer = problem(status, &code, refused.message());
     let (told, headers) = (refused.metadata().as_ref(), answer.headers_mut());

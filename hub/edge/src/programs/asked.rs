@@ -1,42 +1,38 @@
-//! What a program asks, as the request of a browser that asks the same: so who may do what, and how a message is recognised that is sent
-//! again, is decided where it is for browsers.
+//! Who calls, as the metadata of a request tells, and the calls with which that caller reads or logs in.
 
 use std::{
     net::{IpAddr, Ipv4Addr},
     time::Duration,
 };
 
-use data_encoding::HEXLOWER;
-use http::{HeaderValue, Method, Uri, header::ORIGIN};
-use loop_atomjump::post::{Post, Recipient};
+use http::{HeaderMap, HeaderValue, header::ORIGIN};
+use loop_atomjump::check_fields;
 use loop_net::callers::CameFrom;
 use loop_proto::{
     bots::BotToken,
     credentials::{FORUM_KEY, PROOF, SESSION, SITE},
     ids::{ForumKey, MessageId, is_session_id},
-    php_params,
-    session::{IdempotencyKey, SessionSecret},
+    php_params::{self, Limits, Params, TooMuch},
+    session::IdempotencyKey,
     v1::{self, Endpoint},
 };
-use sha2::{Digest, Sha256};
 use tonic::{Request, Status, metadata::MetadataMap};
 
 use super::status;
 use crate::{
     environment::Environment,
-    gateway::FINGERPRINT_MARK,
-    request_id::{self, Commit},
-    route::{RequestPath, Route},
-    shim::{self, Call, Door, Head, Parsed, Refusal},
+    gateway::{
+        ClientCall,
+        write::{self, Target},
+    },
+    request_id, sender,
+    session::Session,
+    shim::Refusal,
     sites::{Client, idempotency_key},
 };
 
-/// The script of AtomJump's that a program's requests are for.
-const SCRIPT: &str = "/index.php";
 /// Longest name of a forum, bytes.
 const FORUM_BYTES_MAX: usize = 1024;
-/// Longest name of a request, characters: more of it would not be kept.
-const REQUEST_ID_CHARS_MAX: usize = 64;
 /// Messages of a page, if nothing is said, and at most.
 const PAGE: usize = 25;
 const PAGE_MAX: usize = 100;
@@ -65,8 +61,8 @@ pub struct Caller {
     forum_key: Option<ForumKey>,
     /// The page that calls by gRPC-Web.
     origin: Option<HeaderValue>,
-    /// As the parameter `proof`.
-    proof: Vec<u8>,
+    /// Its proof of work.
+    proof: Option<String>,
     /// The site in which it means its forums to be.
     site: Option<Vec<u8>>,
     /// Its idempotency key, if it has a session too.
@@ -106,12 +102,10 @@ impl Caller {
             }
         };
         let origin = value("origin").and_then(|origin| HeaderValue::from_bytes(origin).ok());
-        let proof = value(PROOF).unwrap_or_default().to_vec();
+        let proof = value(PROOF).filter(|proof| !proof.is_empty()).map(php_params::text);
         let site = value(SITE).map(<[u8]>::to_vec);
-        let (forum_key, key) = (
-            request.extensions().get().copied(),
-            idempotency_key(request.metadata().as_ref(), session.as_bytes()),
-        );
+        let forum_key = request.extensions().get().copied();
+        let key = idempotency_key(request.metadata().as_ref(), session.as_bytes());
         Ok(Self { way, session, forum_key, origin, proof, site, key, token })
     }
 
@@ -147,130 +141,56 @@ impl Caller {
         self.token.as_ref().map_or_else(|| loop_proto::session::key_of(&self.session), BotToken::session_key)
     }
 
+    /// Returns the session that it has named, or else a new one.
+    pub fn session(&self, env: &dyn Environment) -> Session {
+        Session::named_or_new(&self.session, env)
+    }
+
+    fn key_of(&self, session: &Session) -> String {
+        self.token.as_ref().map_or_else(|| session.key(), BotToken::session_key)
+    }
+
+    /// Describes it as the sender of a write in this session.
+    pub fn as_writer(&self, session: &Session) -> write::Client {
+        let Way { base_url, pays, from } = self.way.clone();
+        let headers: HeaderMap = self.origin.iter().map(|origin| (ORIGIN, origin.clone())).collect();
+        write::Client {
+            session_id: self.key_of(session),
+            session_kind: session.kind(),
+            address: from,
+            is_foreign: !session.given && !sender::is_own_page(&headers, &base_url),
+            foreign_origin: sender::foreign_origin(&headers, &base_url),
+            stated_site: self.site.clone(),
+            proof: self.proof.clone(),
+            base_url,
+            payment_page: pays,
+            headers: Vec::new(),
+        }
+    }
+
+    /// Returns the forum of its post: the one with this name, unless an operator has given a key.
+    pub fn target(&self, forum: &str) -> Result<Target, Status> {
+        match self.forum_key {
+            Some(key) => Ok(Target::of_key(key)),
+            None => forum_name(forum).map(Target::named),
+        }
+    }
+
     /// A call to read in a forum.
-    pub fn reads(&self, forum: &str, env: &dyn Environment) -> Result<Call, Status> {
-        self.call_in(forum, Endpoint::SearchChat, &[], env)
-    }
-
-    /// A call to write a message.
-    pub fn posts(
-        &self,
-        asked: &v1::PostRequest,
-        reply: Option<(MessageId, &str)>,
-        env: &dyn Environment,
-    ) -> Result<Call, Status> {
-        let v1::PostRequest { forum, text, request_id, author, whisper_to } = asked;
-        if !(1..=REQUEST_ID_CHARS_MAX).contains(&request_id.chars().count()) {
-            return Err(Status::invalid_argument(format!(
-                "request_id must have 1 to {REQUEST_ID_CHARS_MAX} characters: by it a message is recognised that is sent again"
-            )));
+    pub fn reads(&self, forum: &str, env: &dyn Environment) -> Result<ClientCall, Status> {
+        match self.forum_key {
+            Some(key) => Ok(ClientCall { forum: Some(key), ..self.call(Endpoint::SearchChat, &[], env)? }),
+            None => self.call(Endpoint::SearchChat, &[("passcode", forum_name(forum)?)], env),
         }
-        let mut post = Post::new(author, text);
-        post.recipient = recipient(*whisper_to);
-        if let Some((id, name)) = reply {
-            (post.reply_to, post.reply_name) = (Some(id), name.to_owned());
-        }
-        self.writes(forum, &post, &[("msg_id", request_id.as_bytes())], env)
-    }
-
-    /// A call to write a message that must come back as it was typed.
-    pub fn sends(
-        &self,
-        asked: &v1::SendMessageRequest,
-        env: &dyn Environment,
-    ) -> Result<(Call, Post), Status> {
-        let v1::SendMessageRequest { forum, text, name, idempotency_key: key, page_url, general, .. } = asked;
-        if key.chars().count() > REQUEST_ID_CHARS_MAX {
-            return Err(status::too_long(format!(
-                "idempotency_key has at most {REQUEST_ID_CHARS_MAX} characters"
-            )));
-        }
-        let mut post = Post::new(name, text);
-        (post.reply_to, post.typing_id) = (MessageId::new(asked.reply_to), MessageId::new(asked.typing_id));
-        post.recipient = match (asked.to, asked.to_staff) {
-            (user, false) => recipient(user),
-            (0, true) => Recipient::Staff,
-            _ => return Err(Status::invalid_argument("give `to` or `to_staff`, not both")),
-        };
-        let msg_id = if key.is_empty() { String::new() } else { fingerprint(&post) };
-        let more = [("msg_id", &msg_id), ("clientremoteurl", page_url), ("general", general)]
-            .map(|(name, value)| (name, value.as_bytes()));
-        let checked = post.check().map_err(|error| Status::invalid_argument(error.to_string()));
-        // A name that is too long is also altered, and the former is the better reason.
-        let mut sent = self.writes(forum, &post, &more, env)?;
-        checked?;
-        if let Some(forum) = sent.call.forum.filter(|_| !key.is_empty()) {
-            let sender = match self.has_session() {
-                true => self.session.clone(),
-                // Each of its calls gets a new session, so a resend is recognised by all else that it says.
-                false => format!("{} {:?} {name}", self.way.from, post.recipient),
-            };
-            let commit = Commit {
-                session: SessionSecret::new(&sender),
-                forum,
-                msg_id: key.as_bytes(),
-                text: text.as_bytes(),
-                page: None,
-            };
-            sent.call.request_id = request_id::of_commit(&commit);
-        }
-        Ok((sent, post))
-    }
-
-    /// A call to show that it types.
-    pub fn types(&self, asked: &v1::SetTypingRequest, env: &dyn Environment) -> Result<Call, Status> {
-        // What is being typed is never sent.
-        let mut post = Post::new(&asked.name, ".");
-        (post.is_typing, post.typing_id) = (true, MessageId::new(asked.typing_id));
-        self.writes(&asked.forum, &post, &[], env)
-    }
-
-    fn writes(
-        &self,
-        forum: &str,
-        post: &Post,
-        more: &[(&str, &[u8])],
-        env: &dyn Environment,
-    ) -> Result<Call, Status> {
-        let form = post.to_form();
-        let fields = form.iter().map(|(name, value)| (*name, value.as_slice())).chain(more.iter().copied());
-        let fields: Vec<_> = fields.chain([("proof", self.proof.as_slice())]).collect();
-        let call = self.call_in(forum, Endpoint::Shout, &fields, env)?;
-        if call.door != Door::Write || post.says_nothing() {
-            return Err(Status::invalid_argument("there is nothing to be seen in text"));
-        }
-        Ok(call)
-    }
-
-    /// A call to delete a message.
-    pub fn hides(&self, asked: &v1::HideRequest, env: &dyn Environment) -> Result<Call, Status> {
-        self.removes(&asked.forum, asked.id, &[], env)
-    }
-
-    /// A call to take a typing notice back.
-    pub fn stops_typing(&self, asked: &v1::SetTypingRequest, env: &dyn Environment) -> Result<Call, Status> {
-        self.removes(&asked.forum, asked.typing_id, &[("just_typing", b"on")], env)
-    }
-
-    fn removes(
-        &self,
-        forum: &str,
-        id: u32,
-        more: &[(&str, &[u8])],
-        env: &dyn Environment,
-    ) -> Result<Call, Status> {
-        let id = message_id(id)?.get().to_string();
-        let named = [("passcode", in_bounds(forum)?), ("mid", id.as_bytes())];
-        self.call(Endpoint::HideMessage, &[&named, more].concat(), env)
     }
 
     /// A call to log in, or to give a forum's password.
-    pub fn identifies(&self, asked: &v1::LogInRequest, env: &dyn Environment) -> Result<Call, Status> {
+    pub fn identifies(&self, asked: &v1::LogInRequest, env: &dyn Environment) -> Result<ClientCall, Status> {
         let v1::LogInRequest { email, password, forum, forum_password } = asked;
         let asked = match [email, password, forum, forum_password].map(|field| !field.is_empty()) {
-            [true, true, false, false] => [("email-opt", email.as_bytes()), ("pd", password.as_bytes())],
+            [true, true, false, false] => [("email-opt", email.as_str()), ("pd", password.as_str())],
             [false, false, true, true] => {
-                [("passcode", in_bounds(forum)?), ("forumpasscheck", forum_password.as_bytes())]
+                [("passcode", forum_name(forum)?), ("forumpasscheck", forum_password.as_str())]
             }
             _ => {
                 return Err(Status::invalid_argument(
@@ -281,66 +201,55 @@ impl Caller {
         self.call(Endpoint::Confirm, &asked, env)
     }
 
-    fn call_in(
-        &self,
-        forum: &str,
-        endpoint: Endpoint,
-        asked: &[(&str, &[u8])],
-        env: &dyn Environment,
-    ) -> Result<Call, Status> {
-        let placeholder = self.forum_key.map(ForumKey::to_hex);
-        let name = in_bounds(placeholder.as_deref().unwrap_or(forum))?;
-        let mut parsed = self.call(endpoint, &[&[("passcode", name)], asked].concat(), env)?;
-        if self.forum_key.is_some() {
-            // The parser needs a name, but the placeholder must not open a forum, or become a link in a mail.
-            let call = &mut parsed.call;
-            (call.forum, call.opens) = (self.forum_key, None);
-            call.request.form = php_params::without(&call.request.form, |name, _| name == b"passcode").into();
-        }
-        Ok(parsed)
-    }
-
-    /// A call to one of AtomJump's endpoints.
+    /// A call to one of AtomJump's endpoints that changes no forum.
     pub fn call(
         &self,
         endpoint: Endpoint,
-        asked: &[(&str, &[u8])],
+        fields: &[(&str, &str)],
         env: &dyn Environment,
-    ) -> Result<Call, Status> {
-        let (mut parts, ()) = http::Request::new(()).into_parts();
-        (parts.method, parts.uri) = (Method::POST, Uri::from_static(SCRIPT));
-        parts.headers.extend(self.origin.clone().map(|origin| (ORIGIN, origin)));
-        let Way { base_url, pays, from } = self.way.clone();
-        let head =
-            Head { place: RequestPath::of(SCRIPT), route: Route::Peer(endpoint), base_url, pays, from };
-        let session = Some(("ses", self.session.as_bytes())).filter(|(_, id)| !id.is_empty());
-        let site = self.site.as_deref().map(|site| (SITE, site));
-        let form = php_params::form(asked.iter().copied().chain(session).chain(site));
-        let mut parsed = match shim::parse(&parts, &head, endpoint, form.into(), env) {
-            Ok(Parsed::Call(call)) => *call,
-            Ok(Parsed::Nothing(_) | Parsed::Running) => {
-                return Err(Status::invalid_argument("nothing was asked"));
-            }
-            Err(Refusal::Field(error)) => return Err(status::of_field(&error)),
-            Err(refusal @ Refusal::TooMuch(_)) => return Err(status::too_long(refusal)),
-            Err(refusal) => return Err(Status::invalid_argument(refusal.to_string())),
-        };
-        if let Some(token) = &self.token {
-            parsed.call.request.session_id = token.session_key();
+    ) -> Result<ClientCall, Status> {
+        let mut params = Params::default();
+        for (name, value) in fields {
+            check_size(value)?;
+            params.set(name, value.as_bytes());
         }
-        Ok(parsed)
+        if let Some(site) = &self.site {
+            params.set(SITE, site);
+        }
+        check_fields(endpoint, &params).map_err(|error| status::of_field(&error))?;
+
+        let session = self.session(env);
+        let mut call = ClientCall {
+            forum: params.get("passcode").map(ForumKey::of_name),
+            request_id: request_id::unique(env),
+            from: self.way.from,
+            is_foreign: false,
+            request: v1::ClientRequest {
+                endpoint: endpoint.into(),
+                session_id: self.key_of(&session),
+                base_url: self.way.base_url.clone(),
+                payment_page: self.way.pays,
+                ..Default::default()
+            },
+            params,
+            creates_message: false,
+            named_message: None,
+            opens: None,
+        };
+        if session.is_weak() {
+            call.note_weak_session();
+        }
+        Ok(call)
     }
 }
 
-/// Stands for what a post says beside its forum and its text. Its notice does not count: that may have come between two attempts.
-fn fingerprint(post: &Post) -> String {
-    let recipient = match post.recipient {
-        Recipient::User(user) => user.to_string(),
-        recipient => (recipient == Recipient::Staff).to_string(),
-    };
-    let hash =
-        Sha256::digest(format!("{recipient} {} {}", post.reply_to.map_or(0, MessageId::get), post.name));
-    format!("{FINGERPRINT_MARK}{}", HEXLOWER.encode(&hash[..6]))
+/// Refuses a value that is too long for a field of a form. Peers could not parse a logged form with it.
+pub fn check_size(value: &str) -> Result<(), Status> {
+    let limit = Limits::default().value_bytes_max;
+    if value.len() > limit {
+        return Err(status::too_long(Refusal::TooMuch(TooMuch::Value(limit))));
+    }
+    Ok(())
 }
 
 /// The id that a call names.
@@ -348,13 +257,10 @@ pub fn message_id(id: u32) -> Result<MessageId, Status> {
     MessageId::new(id).ok_or_else(|| Status::invalid_argument("id must name the message"))
 }
 
-const fn recipient(user: u32) -> Recipient {
-    if user == 0 { Recipient::Everybody } else { Recipient::User(user) }
-}
-
-fn in_bounds(forum: &str) -> Result<&[u8], Status> {
+/// Checks the length of a forum's name.
+pub fn forum_name(forum: &str) -> Result<&str, Status> {
     match forum.len() {
-        1..=FORUM_BYTES_MAX => Ok(forum.as_bytes()),
+        1..=FORUM_BYTES_MAX => Ok(forum),
         _ => Err(Status::invalid_argument(format!("forum must be a name of 1 to {FORUM_BYTES_MAX} bytes"))),
     }
 }

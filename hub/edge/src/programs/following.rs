@@ -47,7 +47,7 @@ impl ForumRpc {
             return Err(Status::invalid_argument("give either `forum` or `site`"));
         }
         if site.is_empty() {
-            let call = caller.reads(forum, &*self.env)?.call;
+            let call = caller.reads(forum, &*self.env)?;
             return answered(within, CallError::Timeout, self.forums.events(call, cursor, seat, within))
                 .await;
         }

@@ -1,22 +1,22 @@
-//! The calls of `ForumService` that speak in typed messages: their bounds, and their replies.
+//! The calls of `ForumService` that read typed messages: their bounds, and their replies.
 
 use std::time::Duration;
 
 use bytes::Bytes;
 use data_encoding::HEXLOWER;
 use loop_atomjump::find::Wanted;
-use loop_proto::v1::{self, BotRight};
+use loop_proto::v1;
 use sha2::{Digest, Sha256};
 use tonic::{Request, Status};
 
 use super::{
     asked::{self, message_id},
-    service::{ForumRpc, served},
+    service::ForumRpc,
     status,
 };
 use crate::{
     answer::in_time,
-    gateway::{CallError, ClientCall, MessageError, PostWarning, Sent, Span},
+    gateway::{CallError, ClientCall, MessageError, Span},
 };
 
 const PAGE_DEFAULT: usize = 25;
@@ -33,40 +33,6 @@ pub(super) async fn answered<T>(
 }
 
 impl ForumRpc {
-    pub(crate) async fn send(
-        &self,
-        request: &Request<v1::SendMessageRequest>,
-    ) -> Result<(v1::SendMessageReply, Option<PostWarning>), Status> {
-        let within = asked::within(request.metadata(), self.write_within);
-        let caller = self.caller(request, Some(BotRight::Write)).await?;
-        let (call, post) = caller.sends(request.get_ref(), &*self.env)?;
-        let session = (!caller.has_session()).then(|| call.reply.session.secret().expose().to_owned());
-        let warning = self.forums.post_warning(&call.call, request.get_ref().to, within);
-        let sent = self.forums.send_post(call.call, post, within);
-        let reply = match answered(within, CallError::Indeterminate, sent).await? {
-            Sent::Published(id) => v1::SendMessageReply { id: id.get(), held: false, session },
-            _ => v1::SendMessageReply { id: 0, held: true, session },
-        };
-        Ok((reply, warning.await))
-    }
-
-    /// Returns the id of the notice; 0: nobody is shown one.
-    pub(super) async fn typing(&self, request: &Request<v1::SetTypingRequest>) -> Result<u32, Status> {
-        let (asked, within) = (request.get_ref(), asked::within(request.metadata(), self.write_within));
-        let caller = self.writer(request).await?;
-        if asked.stop {
-            let call = caller.stops_typing(asked, &*self.env)?;
-            return served(within, CallError::Indeterminate, self.forums.hide(call.call, within))
-                .await
-                .map(|()| 0);
-        }
-        let call = caller.types(asked, &*self.env)?;
-        Ok(match answered(within, CallError::Indeterminate, self.forums.send(call.call, within)).await? {
-            Sent::Published(id) => id.get(),
-            _ => 0,
-        })
-    }
-
     pub(super) async fn list(
         &self,
         request: &Request<v1::ListMessagesRequest>,
@@ -105,27 +71,13 @@ impl ForumRpc {
             )
         })?;
         let call = self.reader(request).await?.reads(&asked.forum, &*self.env)?;
-        Ok((call.call, (span, limit), within))
+        Ok((call, (span, limit), within))
     }
 
     pub(super) async fn get(&self, request: &Request<v1::MessageLocator>) -> Result<v1::ChatMessage, Status> {
         let (asked, within) = (request.get_ref(), asked::within(request.metadata(), self.read_within));
         let call = self.reader(request).await?.reads(&asked.forum, &*self.env)?;
-        answered(within, CallError::Timeout, self.forums.get(call.call, message_id(asked.id)?, within)).await
-    }
-
-    pub(super) async fn delete(&self, request: &Request<v1::MessageLocator>) -> Result<(), Status> {
-        let (asked, within) = (request.get_ref(), asked::within(request.metadata(), self.write_within));
-        let call = self
-            .writer(request)
-            .await?
-            .hides(&v1::HideRequest { forum: asked.forum.clone(), id: asked.id }, &*self.env)?;
-        answered(
-            within,
-            CallError::Indeterminate,
-            self.forums.delete(call.call, message_id(asked.id)?, within),
-        )
-        .await
+        answered(within, CallError::Timeout, self.forums.get(call, message_id(asked.id)?, within)).await
     }
 
     pub(super) async fn search(
@@ -136,9 +88,8 @@ impl ForumRpc {
         let wanted = Wanted::new(&asked.q, usize::try_from(asked.page.max(1)).unwrap_or(0))
             .map_err(Status::invalid_argument)?;
         let call = self.reader(request).await?.reads(&asked.forum, &*self.env)?;
-        let mut pages = answered(within, CallError::Timeout, self.forums.find(call.call, wanted, within))
-            .await?
-            .into_iter();
+        let mut pages =
+            answered(within, CallError::Timeout, self.forums.find(call, wanted, within)).await?.into_iter();
         let first = pages.next().unwrap_or_default();
         let digest = |page| {
             let json = serde_json::to_vec(&page).expect("it has only plain values");
@@ -157,10 +108,8 @@ impl ForumRpc {
             return Err(Status::invalid_argument(format!("give `forum` 1 to {COUNTED_MAX} times")));
         }
         let caller = self.reader(request).await?;
-        let calls = forums
-            .iter()
-            .map(|forum| Ok(caller.reads(forum, &*self.env)?.call))
-            .collect::<Result<_, Status>>()?;
+        let calls =
+            forums.iter().map(|forum| caller.reads(forum, &*self.env)).collect::<Result<_, Status>>()?;
         let counts = answered(within, CallError::Timeout, self.forums.count(calls, within)).await?;
         Ok(counts
             .into_iter()

@@ -1,7 +1,7 @@
 //! Forums for programs, over gRPC: bots, bridges, other front ends.
 //!
-//! What a program asks becomes what a browser asks, so that each rule is in one place. Owns gRPC's side of it: fields and their bounds,
-//! statuses, streams.
+//! A program's request becomes the same call or write as a browser's, so that each rule is in one place. This module owns gRPC's side:
+//! fields and their bounds, statuses, streams.
 
 mod asked;
 mod door;
@@ -14,6 +14,7 @@ pub mod status;
 #[cfg(test)]
 mod tests;
 pub mod web;
+mod writes;
 
 pub use asked::{Way, accept_forum_key};
 pub use door::{Services, is_call, malformed, overloaded, unknown_service, unserved};

@@ -7,7 +7,6 @@ use loop_atomjump::{Revision, normalize, options::Outcome};
 use loop_proto::{
     ids::MessageId,
     overload::Resource,
-    php_params::Params,
     v1::{
         self, BotRight, Endpoint,
         forum_service_server::{ForumService, ForumServiceServer},
@@ -27,9 +26,11 @@ use crate::{
     answer::{GRACE, in_time},
     config::HttpConfig,
     environment::Environment,
-    gateway::{CallError, ForumError, Forums, Identified, PostWarning},
-    session::{Cookies, Session},
-    shim::Call,
+    gateway::{
+        CallError, ClientCall, ForumError, Forums, Identified, PostWarning,
+        write::{self, Write},
+    },
+    session::Session,
     sites,
     watching::Watching,
 };
@@ -108,37 +109,9 @@ impl ForumRpc {
         self.caller(request, Some(BotRight::Write)).await?.with_session()
     }
 
-    async fn write<T: Sync>(
-        &self,
-        request: &Request<T>,
-        post: &v1::PostRequest,
-        reply: Option<(MessageId, &str)>,
-    ) -> Result<Response<v1::PostReply>, Status> {
+    async fn manage_account<T: Sync>(&self, request: &Request<T>, call: ClientCall) -> Result<(), Status> {
         let within = asked::within(request.metadata(), self.write_within);
-        let call = self.writer(request).await?.posts(post, reply, &*self.env)?;
-        let warning = self.forums.post_warning(&call.call, post.whisper_to, within);
-        let id = served(within, CallError::Indeterminate, self.forums.post(call.call, within)).await?;
-        Ok(with_warning(v1::PostReply { id: id.get() }, warning.await))
-    }
-
-    async fn revise<T: Sync>(
-        &self,
-        request: &Request<T>,
-        (forum, id): (&str, u32),
-        revision: Revision,
-    ) -> Result<(), Status> {
-        let within = asked::within(request.metadata(), self.write_within);
-        let named = v1::HideRequest { forum: forum.to_owned(), id };
-        let call = self.writer(request).await?.hides(&named, &*self.env)?;
-        let id = MessageId::new(id).expect("`hides` has checked it");
-        let revised =
-            in_time(self.forums.revise(call.call, (id, revision), within), within, CallError::Indeterminate);
-        revised.await.map_err(|error| status::not_revised(&error))
-    }
-
-    async fn manage_account<T: Sync>(&self, request: &Request<T>, call: Call) -> Result<(), Status> {
-        let within = asked::within(request.metadata(), self.write_within);
-        let done = in_time(self.forums.manage_account(call.call, within), within, CallError::Indeterminate);
+        let done = in_time(self.forums.manage_account(call, within), within, CallError::Indeterminate);
         done.await.map_err(|error| status::of_site(&error))
     }
 
@@ -149,7 +122,7 @@ impl ForumRpc {
 }
 
 /// The warning travels as metadata, because a new field would break Rust programs that construct a reply.
-fn with_warning<T>(reply: T, warning: Option<PostWarning>) -> Response<T> {
+fn with_warning<T>((reply, warning): (T, Option<PostWarning>)) -> Response<T> {
     let mut response = Response::new(reply);
     if let Some(warning) = warning {
         response.metadata_mut().insert(PostWarning::METADATA, MetadataValue::from_static(warning.code()));
@@ -158,7 +131,7 @@ fn with_warning<T>(reply: T, warning: Option<PostWarning>) -> Response<T> {
 }
 
 /// What comes of a call; `late`, if nothing does in time.
-pub(super) async fn served<T>(
+async fn served<T>(
     within: Duration,
     late: CallError,
     call: impl Future<Output = Result<T, ForumError>>,
@@ -191,17 +164,17 @@ impl ForumService for ForumRpc {
         &self,
         _: Request<v1::OpenSessionRequest>,
     ) -> Result<Response<v1::OpenSessionReply>, Status> {
-        let (none, cookies) = (Params::default(), Cookies::default());
-        let session = Session::choose(Endpoint::Unspecified, &none, &cookies, &*self.env);
+        let session = Session::named_or_new("", &*self.env);
         Ok(Response::new(v1::OpenSessionReply { session: session.secret().expose().to_owned() }))
     }
 
     async fn log_in(&self, request: Request<v1::LogInRequest>) -> Result<Response<v1::LogInReply>, Status> {
         let within = asked::within(request.metadata(), self.write_within);
-        let call =
-            self.caller(&request, None).await?.with_session()?.identifies(request.get_ref(), &*self.env)?;
-        let (session, next) = (&call.reply.session, call.reply.session.next(&*self.env));
-        let told = timeout(within + GRACE, self.forums.log_in(call.call, next.key(), within)).await;
+        let caller = self.caller(&request, None).await?.with_session()?;
+        let call = caller.identifies(request.get_ref(), &*self.env)?;
+        let session = caller.session(&*self.env);
+        let next = session.next(&*self.env);
+        let told = timeout(within + GRACE, self.forums.log_in(call, next.key(), within)).await;
         let late = |_| status::unserved(&CallError::Indeterminate);
         let Identified { answer, goes_on_as_next } = told.map_err(late)?;
         let user_id = match answer.map_err(|error| status::unserved(&error))? {
@@ -219,7 +192,7 @@ impl ForumService for ForumRpc {
                 ));
             }
         };
-        let session = if goes_on_as_next { &next } else { session };
+        let session = if goes_on_as_next { next } else { session };
         Ok(Response::new(v1::LogInReply { session: session.secret().expose().to_owned(), user_id }))
     }
 
@@ -238,7 +211,7 @@ impl ForumService for ForumRpc {
     ) -> Result<Response<v1::WhoAmIReply>, Status> {
         let within = asked::within(request.metadata(), self.read_within);
         let call = self.reader(&request).await?.with_session()?.call(Endpoint::Session, &[], &*self.env)?;
-        let found = in_time(self.forums.who_is(call.call, within), within, CallError::Timeout).await;
+        let found = in_time(self.forums.who_is(call, within), within, CallError::Timeout).await;
         found.map(Response::new).map_err(|error| status::unserved(&error))
     }
 
@@ -249,14 +222,14 @@ impl ForumService for ForumRpc {
         let v1::PasswordResetRequest { email, language } = request.get_ref();
         let email =
             normalize::address(email).ok_or_else(|| Status::invalid_argument("`email` is no address"))?;
-        let fields = [("email", email.as_bytes()), ("lang", language.as_bytes())];
+        let fields = [("email", email.as_str()), ("lang", language.as_str())];
         let call = self.caller(&request, None).await?.call(Endpoint::ClearPass, &fields, &*self.env)?;
         self.manage_account(&request, call).await?;
         Ok(Response::new(v1::PasswordResetReply {}))
     }
 
     async fn post(&self, request: Request<v1::PostRequest>) -> Result<Response<v1::PostReply>, Status> {
-        self.write(&request, request.get_ref(), None).await
+        self.post_leniently(&request, request.get_ref(), None).await.map(with_warning)
     }
 
     async fn reply(&self, request: Request<v1::ReplyRequest>) -> Result<Response<v1::PostReply>, Status> {
@@ -264,25 +237,30 @@ impl ForumService for ForumRpc {
         else {
             return Err(Status::invalid_argument("a reply needs post and reply_to"));
         };
-        self.write(&request, post, MessageId::new(*reply_to).zip(Some(reply_name.as_str()))).await
+        let original = MessageId::new(*reply_to).zip(Some(reply_name.as_str()));
+        self.post_leniently(&request, post, original).await.map(with_warning)
     }
 
     async fn hide(&self, request: Request<v1::HideRequest>) -> Result<Response<v1::HideReply>, Status> {
-        let within = asked::within(request.metadata(), self.write_within);
-        let call = self.writer(&request).await?.hides(request.get_ref(), &*self.env)?;
-        served(within, CallError::Indeterminate, self.forums.hide(call.call, within)).await?;
+        let v1::HideRequest { forum, id } = request.get_ref();
+        let write = self.change(&request, forum, *id, write::Action::Delete).await?;
+        self.submit(&request, Write { is_strict: false, ..write }).await?;
         Ok(Response::new(v1::HideReply {}))
     }
 
     async fn edit(&self, request: Request<v1::EditRequest>) -> Result<Response<v1::EditReply>, Status> {
         let v1::EditRequest { forum, id, text } = request.get_ref();
-        self.revise(&request, (forum, *id), Revision::Edit(text.clone())).await?;
+        let revision = Revision::Edit(text.clone());
+        let write = self.change(&request, forum, *id, |id| write::Action::Revise(id, revision)).await?;
+        self.submit(&request, write).await?;
         Ok(Response::new(v1::EditReply {}))
     }
 
     async fn react(&self, request: Request<v1::ReactRequest>) -> Result<Response<v1::ReactReply>, Status> {
         let v1::ReactRequest { forum, id, emoji, remove } = request.get_ref();
-        self.revise(&request, (forum, *id), Revision::React { emoji: emoji.clone(), is_on: !remove }).await?;
+        let revision = Revision::React { emoji: emoji.clone(), is_on: !remove };
+        let write = self.change(&request, forum, *id, |id| write::Action::Revise(id, revision)).await?;
+        self.submit(&request, write).await?;
         Ok(Response::new(v1::ReactReply {}))
     }
 
@@ -291,7 +269,7 @@ impl ForumService for ForumRpc {
         let page = request.get_ref();
         let (limit, before) = (asked::page_size(page)?, MessageId::new(page.before_id));
         let call = self.reader(&request).await?.reads(&page.forum, &*self.env)?;
-        let read = self.forums.messages(call.call, before, limit, within);
+        let read = self.forums.messages(call, before, limit, within);
         let messages = served(within, CallError::Timeout, read).await?;
         Ok(Response::new(v1::ReadReply { messages }))
     }
@@ -300,8 +278,8 @@ impl ForumService for ForumRpc {
         let within = asked::within(request.metadata(), self.read_within);
         let call = self.reader(&request).await?.reads(&request.get_ref().forum, &*self.env)?;
         let after = asked::bookmark(request.into_inner())?;
-        let place = self.watching.enter(call.call.from).ok_or_else(status::crowded)?;
-        let followed = self.forums.follow(call.call, after, within);
+        let place = self.watching.enter(call.from).ok_or_else(status::crowded)?;
+        let followed = self.forums.follow(call, after, within);
         let followed = served(within, CallError::Timeout, followed).await?;
         Ok(Response::new(events::of(followed, place)))
     }
@@ -310,8 +288,7 @@ impl ForumService for ForumRpc {
         &self,
         request: Request<v1::SendMessageRequest>,
     ) -> Result<Response<v1::SendMessageReply>, Status> {
-        let (reply, warning) = self.send(&request).await?;
-        Ok(with_warning(reply, warning))
+        self.send(&request).await.map(with_warning)
     }
 
     async fn list_messages(
@@ -332,7 +309,10 @@ impl ForumService for ForumRpc {
         &self,
         request: Request<v1::MessageLocator>,
     ) -> Result<Response<v1::HideReply>, Status> {
-        self.delete(&request).await.map(|()| Response::new(v1::HideReply {}))
+        let asked = request.get_ref();
+        let write = self.change(&request, &asked.forum, asked.id, write::Action::Delete).await?;
+        self.submit(&request, write).await?;
+        Ok(Response::new(v1::HideReply {}))
     }
 
     async fn search_messages(

@@ -5,7 +5,7 @@ use loop_atomjump::{FieldError, RevisionError};
 use loop_proto::{credentials::CHALLENGE, refusal, sites::Denial};
 use tonic::{Code, Status, metadata::MetadataMap};
 
-use crate::gateway::{AccessRefusal, CallError, ForumError, MessageError, ReviseError, SiteError};
+use crate::gateway::{AccessRefusal, CallError, ForumError, MessageError, SiteError};
 
 /// When to try again, milliseconds. Clients that retry by themselves keep to it.
 pub const RETRY: &str = "grpc-retry-pushback-ms";
@@ -21,26 +21,22 @@ pub fn refused(error: &ForumError) -> Status {
 }
 
 /// That of an edit or a reaction.
-pub fn not_revised(error: &ReviseError) -> Status {
-    let (code, reason) = match error {
-        ReviseError::Forum(error) => return refused(error),
-        ReviseError::Refused(RevisionError::Field(error)) => return of_field(error),
-        ReviseError::Refused(RevisionError::Empty | RevisionError::NoEmoji) => {
-            return Status::invalid_argument(error.to_string());
-        }
-        ReviseError::Refused(RevisionError::NotFound) => return Status::not_found(error.to_string()),
-        ReviseError::Refused(RevisionError::NotAuthor) => (Code::FailedPrecondition, "NOT_AUTHOR"),
-        ReviseError::Refused(RevisionError::Full | RevisionError::Unverified) => {
-            return Status::failed_precondition(error.to_string());
-        }
-    };
-    told(code, error.to_string(), reason, None)
+fn not_revised(error: RevisionError) -> Status {
+    let why = error.to_string();
+    match error {
+        RevisionError::Field(error) => of_field(&error),
+        RevisionError::Empty | RevisionError::NoEmoji => Status::invalid_argument(why),
+        RevisionError::NotFound => Status::not_found(why),
+        RevisionError::NotAuthor => told(Code::FailedPrecondition, why, "NOT_AUTHOR", None),
+        RevisionError::Full | RevisionError::Unverified => Status::failed_precondition(why),
+    }
 }
 
 /// That of a call about a message.
 pub fn of_message(error: &MessageError) -> Status {
     let (code, reason) = match error {
         MessageError::Forum(error) => return refused(error),
+        MessageError::Revision(error) => return not_revised(*error),
         MessageError::NotAuthor => (Code::PermissionDenied, "NOT_AUTHOR"),
         MessageError::NoStaff => (Code::FailedPrecondition, "NO_STAFF"),
         _ => return Status::not_found(error.to_string()),
@@ -67,8 +63,7 @@ pub fn unserved(error: &CallError) -> Status {
         return denied(denial);
     }
     if let Some(refusal) = AccessRefusal::of(error) {
-        let code =
-            if refusal == AccessRefusal::KeyReused { Code::InvalidArgument } else { Code::PermissionDenied };
+        let (_, code) = refusal.statuses();
         return told(code, error.to_string(), refusal.reason(), None);
     }
     let is_bound = matches!(error, CallError::Full(_) | CallError::TooManyTries(_) | CallError::TooFast(_));

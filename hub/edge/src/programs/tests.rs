@@ -121,7 +121,7 @@ fn by<T>(session: &'static str, message: T) -> Request<T> {
 #[test]
 fn forum_key_is_ignored_without_the_operators_interceptor() {
     let env = Counting::default();
-    let forum = |request: &Request<()>| Caller::of(request).unwrap().reads("f", &env).unwrap().call.forum;
+    let forum = |request: &Request<()>| Caller::of(request).unwrap().reads("f", &env).unwrap().forum;
     let mut request = Request::new(());
     request.metadata_mut().insert_bin(FORUM_KEY, BinaryMetadataValue::from_bytes(&[7; 16]));
     assert_eq!(forum(&request), Some(ForumKey::of_name(b"f")));
@@ -184,6 +184,27 @@ async fn a_message_that_is_sent_again_is_the_same_request_and_nobody_is_told_the
         first.creates_message && first.opens.is_some() && !format!("{:?}", first.request).contains(SESSION)
     );
     assert_eq!(first.params.get("message"), Some(&b"hello & goodbye"[..]));
+}
+
+#[tokio::test]
+async fn an_implementation_of_the_released_trait_gets_each_write_as_a_call() {
+    let (service, cluster) = service();
+    let mut post = by("weak", hello());
+    for (name, value) in [("origin", "https://example.org"), ("loop-proof", "17"), ("loop-site", "tea")] {
+        post.metadata_mut().insert(name, value.parse().unwrap());
+    }
+    service.post(post).await.unwrap();
+    service.hide(by(SESSION, v1::HideRequest { forum: "f".into(), id: 7 })).await.unwrap();
+    let stop = v1::SetTypingRequest { forum: "f".into(), typing_id: 8, stop: true, ..Default::default() };
+    service.set_typing(by(SESSION, stop)).await.unwrap();
+
+    let asked = cluster.asked.lock();
+    assert_eq!(asked[0].foreign_origin(), Some("https://example.org"));
+    assert!(asked[0].has_weak_session() && !asked[0].is_sessionless());
+    assert_eq!(asked[0].params.text("proof").as_deref(), Some("17"));
+    assert_eq!(asked[0].params.text("loop-site").as_deref(), Some("tea"));
+    assert_eq!(asked[1].request.form, "passcode=f&mid=7");
+    assert_eq!(asked[2].request.form, "passcode=f&mid=8&just_typing=on");
 }
 
 #[tokio::test]

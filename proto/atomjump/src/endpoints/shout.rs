@@ -293,20 +293,28 @@ impl<'a> Draft<'a> {
 
 /// The name given, else the session's, else one made of the address.
 fn display_name(request: &Request, session: Session<'_>, rules: Rules) -> String {
-    name_by_rules(&request.params, session.name(), rules).unwrap_or_else(|| made_up_name(&request.ip))
+    name_by_rules(&given_name(&request.params), session.name(), rules)
+        .unwrap_or_else(|| made_up_name(&request.ip))
 }
 
 /// The name that a message shows by today's rules: the one given, else `kept`, the session's. `None`: it shows one that is made up.
 pub fn chosen_name(params: &Params, kept: &str) -> Option<String> {
-    name_by_rules(params, kept, Rules::Complete)
+    name_by_rules(&given_name(params), kept, Rules::Complete)
 }
 
-fn name_by_rules(params: &Params, kept: &str, rules: Rules) -> Option<String> {
+/// The name in a form, as it was typed. It is empty if the form has only the placeholder of AtomJump's page.
+pub(crate) fn given_name(params: &Params) -> String {
     let given = params.non_empty("your_name").filter(|name| *name != b"Your Name");
     // The page sends the name encoded twice.
-    let given = given.map(|name| php_params::text(&php_params::decode(name)).to_string()).unwrap_or_default();
-    let given =
-        clean_name(&if rules == Rules::Complete { text::with_harmless_brackets(&given) } else { given });
+    given.map(|name| php_params::text(&php_params::decode(name))).unwrap_or_default()
+}
+
+pub(crate) fn name_by_rules(given: &str, kept: &str, rules: Rules) -> Option<String> {
+    let given = if rules == Rules::Complete {
+        clean_name(&text::with_harmless_brackets(given))
+    } else {
+        clean_name(given)
+    };
     let is_none = |name: &str| match rules {
         Rules::WithoutTags => name.is_empty(),
         Rules::AsTyped | Rules::Complete => !text::is_visible(name),

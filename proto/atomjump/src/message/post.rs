@@ -6,8 +6,13 @@ use loop_proto::{
     v1,
 };
 
+pub use super::compat::{
+    remove_name, remove_recipient, remove_typing_id, set_forum, set_recipient, set_reply_name,
+    set_team_as_recipient,
+};
 use crate::{
-    endpoints::shout::{CHECKSUM, chosen_name},
+    endpoints::shout::{CHECKSUM, given_name, name_by_rules},
+    limits::{FieldError, check_message, check_name},
     request::message_id,
     text,
 };
@@ -15,7 +20,7 @@ use crate::{
 /// Stands for a site's staff in a form. No session has this address.
 const STAFF: &str = "0.0.0.0";
 /// Marks a row to a site's owner as one for the whole team. No session has this address either.
-const TEAM: &str = "0.0.0.1";
+pub(super) const TEAM: &str = "0.0.0.1";
 
 /// Whom a post is for.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -30,6 +35,26 @@ pub enum Recipient {
     User(u32),
     /// Whoever has the address that AtomJump derives from a session. Only its own pages write to one.
     Address,
+}
+
+/// How the row of a post names its readers. Rules are checked against the post's [`Recipient`], whatever this says.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum Addressing {
+    /// The row names the post's recipient.
+    #[default]
+    Recipient,
+    /// The row keeps the addresses with which one of AtomJump's pages has named the recipient.
+    Verbatim {
+        /// The form's `whisper_to`.
+        to: String,
+        /// The form's `whisper_site`, which lists the forum's owners.
+        site: String,
+    },
+    /// The row is private to this user, and is marked as part of a conversation that the site's team shares.
+    Team(u32),
+    /// The row names nobody, because its whole forum is one private conversation at a support desk.
+    WholeForum,
 }
 
 /// A message that is to be written, or a notice that one is being typed.
@@ -50,6 +75,12 @@ pub struct Post {
     pub is_typing: bool,
     /// The notice whose place it takes.
     pub typing_id: Option<MessageId>,
+    /// How its row names its readers.
+    #[doc(hidden)]
+    pub addressing: Addressing,
+    /// The name that a hub has looked up in place of `reply_name`. The post's author has not chosen it, so no filter checks it.
+    #[doc(hidden)]
+    pub original_author: Option<String>,
 }
 
 /// Why a post would not come back as it was typed.
@@ -80,46 +111,58 @@ impl Post {
 
     /// Reads a form. The name is as a message would show it.
     pub fn from_form(params: &Params) -> Self {
+        let post = Self::from_form_verbatim(params);
+        Self { name: post.cleaned_name(""), addressing: Addressing::Recipient, ..post }
+    }
+
+    /// Reads a form without cleaning its name or its addresses, so that [`Self::to_form`] writes the same message.
+    #[doc(hidden)]
+    pub fn from_form_verbatim(params: &Params) -> Self {
         let field = |name| params.text(name).unwrap_or_default();
         let to = field("whisper_to");
+        let site = field("whisper_site");
         let user = to
             .split(',')
             .next()
             .and_then(|first| message_id(Some(first.split_once(':')?.1.trim().as_bytes())));
         let recipient = match user {
             _ if to.trim().is_empty() => Recipient::Everybody,
-            _ if field("whisper_site").trim() == to.trim() => Recipient::Staff,
+            _ if site.trim() == to.trim() => Recipient::Staff,
             Some(user) => Recipient::User(user.get()),
             None => Recipient::Address,
         };
         Self {
-            name: chosen_name(params, "").unwrap_or_default(),
+            name: given_name(params),
             text: field("message"),
             recipient,
             reply_to: message_id(params.get("reply_to")),
             reply_name: field("reply_name"),
             is_typing: params.get("typing") == Some(b"on"),
             typing_id: message_id(params.get("shout_id")),
+            addressing: Addressing::Verbatim { to, site },
+            original_author: None,
         }
     }
 
     /// The fields of its form, but for the forum's name and the session.
     pub fn to_form(&self) -> Vec<(&'static str, Vec<u8>)> {
         let id = |id: Option<MessageId>| id.map(|id| id.get().to_string()).unwrap_or_default();
-        let (to, staff) = match self.recipient {
-            Recipient::Everybody => (String::new(), ""),
-            Recipient::Staff => (STAFF.to_owned(), STAFF),
-            Recipient::User(user) => (format!(":{user}"), ""),
-            Recipient::Address => (STAFF.to_owned(), ""),
+        let (to, site) = match (&self.addressing, self.recipient) {
+            (Addressing::Verbatim { to, site }, _) => (to.clone(), site.as_str()),
+            (Addressing::Team(user), _) => (format!("{TEAM}:{user}"), ""),
+            (Addressing::WholeForum, _) | (_, Recipient::Everybody) => (String::new(), ""),
+            (_, Recipient::Staff) => (STAFF.to_owned(), STAFF),
+            (_, Recipient::User(user)) => (format!(":{user}"), ""),
+            (_, Recipient::Address) => (STAFF.to_owned(), ""),
         };
         let fields = [
             ("message", self.text.clone()),
             // AtomJump's page encodes the name twice.
             ("your_name", php_params::encode(self.name.as_bytes())),
             ("whisper_to", to),
-            ("whisper_site", staff.to_owned()),
+            ("whisper_site", site.to_owned()),
             ("reply_to", id(self.reply_to)),
-            ("reply_name", self.reply_name.clone()),
+            ("reply_name", self.original_author.as_ref().unwrap_or(&self.reply_name).clone()),
             ("typing", if self.is_typing { "on" } else { "" }.to_owned()),
             ("shout_id", id(self.typing_id)),
         ];
@@ -137,13 +180,11 @@ impl Post {
         if sid.starts_with('"') { self.typing_id } else { MessageId::new(sid.parse().ok()?) }
     }
 
-    /// Gives it another recipient, also in its request.
-    pub fn readdress(&mut self, request: &mut v1::ClientRequest, recipient: Recipient) {
+    /// Gives it another recipient, and forgets how the previous one was addressed.
+    #[doc(hidden)]
+    pub fn address_to(&mut self, recipient: Recipient) {
         self.recipient = recipient;
-        remove_recipient(request);
-        for (name, value) in self.to_form().into_iter().filter(|(name, _)| name.starts_with("whisper_")) {
-            add_field(request, name, &String::from_utf8_lossy(&value));
-        }
+        self.addressing = Addressing::Recipient;
     }
 
     /// Whether not all readers of the forum would see it.
@@ -158,80 +199,35 @@ impl Post {
 
     /// The name that its message shows, where the session has `kept` one. Empty: one that is made up.
     pub fn shown_name(&self, kept: &str) -> String {
-        if self.name.is_empty() {
-            chosen_name(&Params::default(), kept).unwrap_or_default()
-        } else {
-            self.name.clone()
-        }
+        if self.name.is_empty() { self.cleaned_name(kept) } else { self.name.clone() }
     }
 
-    /// Refuses what AtomJump's requests would alter silently. Lengths are checked with the form.
+    /// The same for a post whose name has not been cleaned or checked.
+    #[doc(hidden)]
+    pub fn cleaned_name(&self, kept: &str) -> String {
+        name_by_rules(&self.name, kept, text::Rules::Complete).unwrap_or_default()
+    }
+
+    /// Refuses a name or a text that is too long to be stored.
+    #[doc(hidden)]
+    pub fn check_lengths(&self) -> Result<(), FieldError> {
+        check_name(&self.name)?;
+        if self.is_typing { Ok(()) } else { check_message(&self.text) }
+    }
+
+    /// Refuses what AtomJump's requests would alter silently. It does not check lengths.
     pub fn check(&self) -> Result<(), PostError> {
-        let mut params = Params::default();
-        params.set("your_name", php_params::encode(self.name.as_bytes()).as_bytes());
         match self {
             _ if self.says_nothing() => Err(PostError::Empty),
             Self { text, .. } if text.contains('\0') => Err(PostError::Nul),
-            Self { name, .. } if chosen_name(&params, "").unwrap_or_default() != *name => {
-                Err(PostError::Name)
-            }
+            Self { name, .. } if self.cleaned_name("") != *name => Err(PostError::Name),
             Self { name, .. } if !super::is_readable(name) => Err(PostError::LongName),
             _ => Ok(()),
         }
     }
 }
 
-/// Makes a request private to one user.
-pub fn set_recipient(request: &mut v1::ClientRequest, user: u32) {
-    remove_recipient(request);
-    add_field(request, "whisper_to", &format!(":{user}"));
-}
-
-/// Makes a request private to a site's owner, on behalf of the team.
-pub fn set_team_as_recipient(request: &mut v1::ClientRequest, owner: u32) {
-    remove_recipient(request);
-    add_field(request, "whisper_to", &format!("{TEAM}:{owner}"));
-}
-
-/// Whether a row comes from such a request, so that its conversation can be derived again.
+/// Whether a row was written on behalf of a site's team or to it, so that its conversation can be derived again.
 pub fn is_to_team(row: &v1::MessageStored) -> bool {
     row.whisper_to_address == TEAM
-}
-
-/// Makes a request public in its forum.
-pub fn remove_recipient(request: &mut v1::ClientRequest) {
-    remove_fields(request, &[b"whisper_to", b"whisper_site"]);
-}
-
-/// Makes a request name another forum.
-pub fn set_forum(request: &mut v1::ClientRequest, name: &str) {
-    remove_fields(request, &[b"passcode", b"uniqueFeedbackId"]);
-    add_field(request, "passcode", name);
-}
-
-/// Says whom a request answers.
-pub fn set_reply_name(request: &mut v1::ClientRequest, name: &str) {
-    remove_fields(request, &[b"reply_name"]);
-    add_field(request, "reply_name", name);
-}
-
-/// Makes a request show the name of its session.
-pub fn remove_name(request: &mut v1::ClientRequest) {
-    remove_fields(request, &[b"your_name"]);
-}
-
-/// Makes a request write a message of its own.
-pub fn remove_typing_id(request: &mut v1::ClientRequest) {
-    remove_fields(request, &[b"shout_id"]);
-}
-
-fn add_field(request: &mut v1::ClientRequest, name: &str, value: &str) {
-    request.form =
-        [&request.form[..], b"&", php_params::form([(name, value.as_bytes())]).as_bytes()].concat().into();
-}
-
-fn remove_fields(request: &mut v1::ClientRequest, names: &[&[u8]]) {
-    for fields in [&mut request.query, &mut request.form] {
-        *fields = php_params::without(fields, |name, _| names.contains(&name)).into();
-    }
 }

@@ -1,0 +1,115 @@
+//! Creates a forum for its first post, and enters it in its site.
+
+use loop_atomjump::new_rows;
+use loop_hub_consensus::log::ProposeError;
+use loop_hub_gateway::{
+    CallError,
+    write::{Target, Write},
+};
+use loop_proto::{
+    ids::{ForumId, ForumKey},
+    sites::Scope,
+    v1::{self, RejectionCode},
+};
+use loop_raft_store::machine::sites::{Entry, Value};
+use tokio::time::Instant;
+
+use super::{parts::Calls, refused::not_agreed};
+
+impl Calls {
+    /// Returns the forum of a write. If the write is a post, the forum exists afterwards, and is in its site.
+    pub(super) async fn open_in(
+        &self,
+        site: Option<Scope>,
+        write: &Write,
+        deadline: Instant,
+    ) -> Result<Option<ForumId>, CallError> {
+        let known = self.target_of(write);
+        let Some(name) = write.opens() else { return Ok(known) };
+        let forum = match known {
+            Some(forum) => forum,
+            None => Box::pin(self.open(&write.forum, name, site, deadline)).await?,
+        };
+        let key = write.forum.key;
+        if let Some(site) = site
+            && self.log.read(|state| state.sites().of_forum(key).is_none())
+        {
+            Box::pin(self.enter_in_site(site, key, name, deadline)).await?;
+        }
+        Ok(Some(forum))
+    }
+
+    /// Creates a forum on the least loaded peers.
+    async fn open(
+        &self,
+        forum: &Target,
+        name: &[u8],
+        site: Option<Scope>,
+        deadline: Instant,
+    ) -> Result<ForumId, CallError> {
+        let key = forum.key;
+        let site_name =
+            self.log.read(|state| Some(state.sites().site(site?)?.settings.as_ref()?.name.clone()));
+        let title = site_name.map_or_else(|| new_rows::title(name), |name| new_rows::clean_title(&name));
+        let is_confined = || self.log.read(|state| state.confinement_of(key, site).confined);
+        loop {
+            let was_confined = is_confined();
+            let replicas = self.placement.choose_by(was_confined, deadline).await;
+            if replicas.is_empty() {
+                return Err(if self.placement.lacks_disk(was_confined) {
+                    CallError::DiskFull
+                } else {
+                    CallError::NoPeer
+                });
+            }
+            let open = v1::OpenForum {
+                key: key.0.to_vec().into(),
+                replicas: replicas.iter().map(|peer| peer.get()).collect(),
+                title: title.clone(),
+                decays_at_s: new_rows::decay_time(&forum.general, self.log.now()),
+                site: site.map(|site| site.to_bytes()).unwrap_or_default(),
+                name: site.map(|_| String::from_utf8_lossy(name).into_owned()).unwrap_or_default(),
+                confinement: None,
+            };
+            let error = match self.log.propose(open, deadline.saturating_duration_since(Instant::now())).await
+            {
+                Ok(opened) => return ForumId::new(opened.forum_id).ok_or(CallError::Indeterminate),
+                Err(error) => error,
+            };
+            // It may have been confined a moment ago, through another hub.
+            let is_refused = matches!(error, ProposeError::Rejected(_));
+            if !(is_refused && !was_confined && self.log.fresh(deadline).await.is_ok() && is_confined()) {
+                return Err(not_opened(&error));
+            }
+        }
+    }
+
+    /// Makes an open forum one of its site's. Nothing is written into it before.
+    async fn enter_in_site(
+        &self,
+        site: Scope,
+        key: ForumKey,
+        name: &[u8],
+        deadline: Instant,
+    ) -> Result<(), CallError> {
+        let forum = v1::SiteForum { name: String::from_utf8_lossy(name).into_owned(), ..Default::default() };
+        let entered =
+            self.store_entry(Entry::new(site, key.0, Value::Forum(Box::new(forum))), deadline).await;
+        entered.map_err(|error| {
+            not_agreed(&error, |no| match no.code() {
+                RejectionCode::Full => CallError::Full("no more forums can be opened in sites"),
+                _ => CallError::Overloaded,
+            })
+        })
+    }
+}
+
+fn not_opened(error: &ProposeError) -> CallError {
+    not_agreed(error, |rejection| match rejection.code() {
+        RejectionCode::Full => CallError::Full("no more forums can be opened"),
+        code => {
+            tracing::warn!(?code, "a forum could not be opened");
+            CallError::NoPeer
+        }
+    })
+}
