@@ -1,55 +1,13 @@
 //! Fits the advice in errors about damaged data to the installation. The storage layers know only groups, in which a damaged hub is
 //! replaced; a hub that is alone has to recover.
 
-use std::{fs, io, path::Path};
+use std::io;
 
+use loop_hub_recovery::advice::{OTHER_ENGINE, OTHER_HUB, cause, is_alone, remedy};
 use loop_net::paths::{self, Need};
-use loop_proto::hub_folder::JOIN_STRING;
 use loop_raft_store::log_store::REPLACE;
 
 use crate::{config::HubConfig, error::HubError};
-
-/// What the operator of a standalone server does about damage.
-pub const RECOVER: &str = "stop the hub, and run its usual command line with `recover --backup DIR` at the end, as in `loop-hub \
-    --standalone recover --backup DIR`. Leave out --backup if there is none";
-
-/// The words with which the storage layers begin their advice.
-const ADVICE_BEGINS: [&str; 4] = [
-    ". This hub must not serve",
-    ". Replace this hub",
-    ", or replace this hub",
-    ". Start this hub again, and if",
-];
-/// The words with which they name the damaged part. What Raft puts before them helps nobody.
-const PARTS: [&str; 2] = ["the Raft log in ", "the snapshot "];
-
-/// The words with which they say that `--node-id` or `--log-engine` does not fit the folder.
-pub const OTHER_HUB: &str = "this is the folder of";
-pub const OTHER_ENGINE: &str = "configure that engine";
-
-/// The addresses of the group's hubs, as the data folder last noted them. That file stays readable when the log is damaged.
-pub fn noted_hubs(data_dir: &Path) -> Option<String> {
-    let text = fs::read_to_string(data_dir.join(JOIN_STRING)).ok()?;
-    Some(text.split_once('/')?.0.to_owned())
-}
-
-/// Whether no other hub has what this one has.
-pub fn is_alone(config: &HubConfig) -> bool {
-    config.cluster.len() == 1
-        && noted_hubs(&config.data_dir).map_or(config.join.is_none(), |hubs| !hubs.contains(','))
-}
-
-/// What to do about damage to the log or the snapshot.
-pub fn remedy(is_alone: bool) -> String {
-    if is_alone { RECOVER.to_owned() } else { format!("replace this hub: {REPLACE}") }
-}
-
-/// The part of a storage error that says what is wrong.
-pub fn cause(error: &str) -> &str {
-    let end = ADVICE_BEGINS.iter().filter_map(|words| error.find(words)).min().unwrap_or(error.len());
-    let start = PARTS.iter().filter_map(|words| error[..end].find(words)).min().unwrap_or(0);
-    &error[start..end]
-}
 
 /// The same error, with advice that works here if it is about damage.
 pub fn fit(config: &HubConfig, error: HubError) -> HubError {
@@ -64,10 +22,11 @@ pub fn fit(config: &HubConfig, error: HubError) -> HubError {
             return Some(obstacle.to_string());
         }
 
-        let remedy = remedy(is_alone(config));
+        let is_alone = is_alone(&config.consensus());
+        let remedy = remedy(is_alone);
         match text.contains(REPLACE) {
             true if text.contains(OTHER_ENGINE) => Some(format!("{} with --log-engine", cause(&text))),
-            true if is_alone(config) => Some(format!("{}. To repair that, {remedy}", cause(&text))),
+            true if is_alone => Some(format!("{}. To repair that, {remedy}", cause(&text))),
             false if may_be_damage => {
                 Some(format!("{text}. If that is not the cause, a file is damaged: {remedy}"))
             }
@@ -81,24 +40,5 @@ pub fn fit(config: &HubConfig, error: HubError) -> HubError {
         }
         HubError::Fatal(text) => HubError::Fatal(advised(text.clone()).unwrap_or(text)),
         error => error,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use loop_raft_store::log_store::{Corruption, LogError};
-
-    use super::*;
-
-    #[test]
-    fn the_cause_of_damage_has_neither_rafts_words_nor_advice() {
-        let damage =
-            Corruption { dir: "/log".into(), index: Some(7), place: "db".into(), what: "odd".into() };
-        assert_eq!(
-            cause(&format!("when Read Logs: {damage}")),
-            "the Raft log in /log is corrupt at entry 7 (db): odd"
-        );
-        let other = LogError::OtherEngine { dir: "/log".into(), found: "sled" }.to_string();
-        assert_eq!(cause(&other), "/log holds a log of the sled engine; configure that engine");
     }
 }

@@ -2,15 +2,17 @@
 
 use std::{net::SocketAddr, path::Path};
 
-pub use loop_hub_ops::doctor::time_left;
 use loop_hub_ops::doctor::{self, DoctorConfig};
+use loop_hub_recovery::{advice, repair};
 use loop_net::{
     doctor::{Line, Report},
     paths::{self, Need},
 };
 use loop_raft_store::log_store::REPLACE;
 
-use crate::{advice, config::HubConfig, environment::Environment, recovery};
+use crate::{config::HubConfig, environment::Environment};
+
+pub use loop_hub_ops::doctor::time_left;
 
 /// Checks this machine, and the way to each other hub. `file` is the configuration file, if there is one.
 pub async fn examine(config: &HubConfig, env: &Environment, file: Option<&Path>) -> Report {
@@ -46,10 +48,10 @@ pub async fn examine(config: &HubConfig, env: &Environment, file: Option<&Path>)
     for (hub, mut line) in doctor::examine(&checked, env, file).await.into_lines() {
         if hub.is_none() && line.said.contains(advice::OTHER_HUB) {
             is_other_hub = true;
-            let remedy = advice::remedy(advice::is_alone(config));
+            let remedy = advice::remedy(advice::is_alone(&config.consensus()));
             line.remedy = format!("check these options. If both are right, a file is damaged: {remedy}");
         }
-        let is_fitted = line.said.contains(REPLACE) && advice::is_alone(config);
+        let is_fitted = line.said.contains(REPLACE) && advice::is_alone(&config.consensus());
         report.add(
             hub,
             if is_fitted { Line::wrong(line.what, advice::cause(&line.said), advice::RECOVER) } else { line },
@@ -63,7 +65,7 @@ pub async fn examine(config: &HubConfig, env: &Environment, file: Option<&Path>)
         return report;
     }
     // The log is read in a process of this program.
-    for line in env.helper().map(|program| recovery::check(config, &program)).unwrap_or_default() {
+    for line in env.helper().map(|program| repair::check(&config.recovery(), &program)).unwrap_or_default() {
         report.add(None, line);
     }
     report

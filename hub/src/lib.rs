@@ -8,12 +8,9 @@ mod compat;
 pub mod config;
 pub mod doctor;
 mod error;
-mod losses;
 pub mod placement;
-mod rebuild;
 pub mod recovery;
 pub mod run;
-mod site_notes;
 mod telemetry;
 
 pub use compat::{Projection, wing_log_filter};

@@ -305,7 +305,8 @@ mod tests {
     fn every_metric_that_is_measured_is_explained_and_no_other() {
         let mut measured = BTreeSet::new();
         for folder in
-            ". consensus fleet chat projection ops edge realtime assist devices ../proto/net".split(' ')
+            ". consensus fleet chat projection ops recovery edge realtime assist devices ../proto/net"
+                .split(' ')
         {
             named(&Path::new(env!("CARGO_MANIFEST_DIR")).join(folder).join("src"), &mut measured);
         }

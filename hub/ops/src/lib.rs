@@ -1,9 +1,13 @@
-//! What operators use: health reports, the doctor, the admin API, size gauges and certificate renewal.
+//! What operators use: health reports, the doctor, the admin API, the archive's writer, size gauges and certificate renewal.
 
 pub mod acme;
 pub mod admin;
+mod agreement;
+mod archive;
 mod archive_progress;
+mod copy_verifier;
 pub mod doctor;
+mod forum_copy;
 pub mod health;
 pub mod sizes;
 mod usage;

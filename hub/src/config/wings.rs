@@ -2,6 +2,7 @@
 
 use loop_hub_consensus::config::ConsensusConfig;
 use loop_hub_fleet::config::FleetConfig;
+use loop_hub_recovery::RecoveryConfig;
 use loop_raft_store::log_store::Engine;
 
 use super::{HubConfig, LogEngineKind};
@@ -46,6 +47,14 @@ impl HubConfig {
             min_free_bytes: self.min_free_bytes,
             await_restore: self.await_restore,
             founding_bounds: self.bounds_of_new_group(),
+        }
+    }
+
+    pub(crate) fn recovery(&self) -> RecoveryConfig {
+        RecoveryConfig {
+            hub: self.consensus(),
+            has_anchor: self.anchor.is_some(),
+            anchor_disk_bytes: self.anchor.and_then(|anchor| anchor.disk_bytes),
         }
     }
 

@@ -1,320 +1,96 @@
-//! `loop-hub recover`: makes new files for a stopped standalone server from what is readable of its own and from a backup,
-//! or for a lost one from its archive.
-//!
-//! It serves nobody meanwhile, and changes the data folder only in its last step. `docs/design/archive.md` describes the method.
+//! `loop-hub recover`: gives the crate in `hub/recovery/` its settings, and the two servers that it needs.
 
-mod absence;
-mod archive;
-mod backup;
-mod base;
-mod check;
-mod commands;
-mod examine;
-mod exchange;
-mod files;
-mod forward;
-pub mod log_reader;
-mod outside;
-mod plan;
-mod report;
+mod guards;
 mod request;
-mod sites;
-mod stored;
+mod rescue_port;
+mod temporary_hub;
 
-use std::{
-    fs::File,
-    os::unix::fs::MetadataExt,
-    path::{Path, PathBuf},
-};
+use std::path::Path;
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result};
+use futures::FutureExt;
 use loop_archive::RecoveryKey;
-use loop_atomjump::dates;
 use loop_hub_consensus::membership::check_format;
-use loop_hubctl::backups::Backup;
-use loop_net::{io::Io, paths};
-use loop_peer::{
-    backend::embedded::{Rebuild, Salvage, is_in_use},
-    identity::{Identity, PeerSecret},
-};
-use loop_proto::{
-    hub_folder::{ANCHOR_FOLDER, FORMAT_FILE, LOG_FOLDER, RECOVERY_FOLDER, SNAPSHOT_FOLDER},
-    ids::{ForumId, typed},
-    import_file::LOST_PASSWORD,
-};
-use loop_raft_store::log_store::disk::RealDir;
+use loop_hub_recovery::{advice, names_loss, repair, replay};
 
-use self::{
-    base::{Base, Sources},
-    examine::{Examined, identity_of},
-    exchange::Preparation,
-    plan::Plan,
-    report::{Report, listed},
-};
-pub use crate::advice::{RECOVER, noted_hubs};
-use crate::{
-    advice::{is_alone, remedy},
-    config::HubConfig,
-    losses::Losses,
-    rebuild::{Merge, Outcome, replace_secret},
-};
-pub(crate) use check::check;
-pub use exchange::check_finished;
+use crate::config::HubConfig;
+pub use guards::{Lock, check_finished, check_has_log};
 #[doc(hidden)]
-pub use outside::simulated;
+pub use loop_hub_recovery::Outside;
 pub use request::{Recovered, Request};
-
-/// Keeps hubs and other recoveries out of a data folder while it lives.
-pub struct Lock {
-    _folder: File,
-    _log: Option<RealDir>,
-}
-
-impl Lock {
-    /// Fails if the folder is in use, or is another user's.
-    pub fn take(data_dir: &Path) -> Result<Self> {
-        let shown = data_dir.display();
-        let folder = File::open(data_dir)
-            .map_err(|error| paths::explain(data_dir, &error))
-            .with_context(|| format!("cannot open the data folder {shown}"))?;
-        ensure!(
-            folder.metadata()?.uid() == rustix::process::geteuid().as_raw(),
-            "{shown} belongs to another user, who could not read the new files: run this as that user (`sudo -u loop-hub`)"
-        );
-        ensure!(folder.try_lock().is_ok(), "another recovery runs in {shown}");
-        let log = data_dir.join(LOG_FOLDER);
-        let log = match log.exists().then(|| RealDir::open(&log)).transpose() {
-            Err(error) if error.kind() == std::io::ErrorKind::ResourceBusy => {
-                bail!("a hub runs in {shown}: stop it first")
-            }
-            log => log?,
-        };
-        Ok(Self { _folder: folder, _log: log })
-    }
-}
-
-/// Fails if a hub that is alone has a snapshot and no log. It would go on from the snapshot, and give ids out again.
-pub fn check_has_log(config: &HubConfig) -> Result<()> {
-    let [log, snapshots] = [LOG_FOLDER, SNAPSHOT_FOLDER].map(|name| config.data_dir.join(name));
-    let is_empty = std::fs::read_dir(&log).map_or(!log.exists(), |mut items| items.next().is_none());
-    ensure!(
-        !(is_empty && snapshots.join("current.snapshot").exists() && is_alone(config)),
-        "the Raft log in {} is missing. If it was moved, or its disk is not mounted, bring it back. Otherwise {RECOVER}",
-        log.display()
-    );
-    Ok(())
-}
 
 /// Recovers the server. `program` is this program.
 pub fn recover(config: &HubConfig, request: &Request, program: &Path, _lock: &Lock) -> Result<Recovered> {
-    let data_dir = &config.data_dir;
-    check_format(data_dir)?;
-    if let Some(file) = &request.key_file {
-        let key = RecoveryKey::read(file).with_context(|| format!("--key-file {}", file.display()))?;
-        return archive::recover(config, request, &key);
-    }
-    if !data_dir.join(RECOVERY_FOLDER).exists() && !prepare(config, request, program)? {
-        let mut report = "The log, the snapshot and the anchor are intact.\n".to_owned();
-        if request.backup.is_some() || !request.peers.is_empty() {
-            report += "No other source was used. `hubctl restore` adds a backup to the running server.\n";
-        }
-        return Ok(Recovered { report, has_losses: false });
-    }
-    let date = dates::sql(Io::system().now_ms() / 1000).replace(' ', "T").replace(':', "-");
-    let finished = exchange::finish(data_dir, &date)
-        .context("cannot exchange the files: mend that, and run this again")?;
-    let (report, aside) = finished.context("the new files are gone")?;
-    let has_losses = report::names_loss(&report);
-    let result = report::conclusion(&report);
-    let aside = aside.display();
-    let report = format!(
-        "{report}{result} Start it, and make a backup.\nThe old files are in {aside}. Erasures do not reach them, so delete that \
-         folder when you no longer need it.\n"
-    );
-    Ok(Recovered { report, has_losses })
-}
-
-/// Makes and commits the new files. Returns false if the old ones are good.
-fn prepare(config: &HubConfig, request: &Request, program: &Path) -> Result<bool> {
-    ensure!(is_alone(config), "this hub is one of a group, which has what it has lost: {}", remedy(false));
-    ensure!(
-        config.anchor.is_some(),
-        "this hub has no anchor. Recover into an empty --data-dir, with --standalone and with --peer for each peer's folder"
-    );
-    let backup = request.backup.as_deref().map(Backup::open).transpose()?;
-    let peers: Vec<Salvage> = request.peers.iter().map(|dir| open_peer(dir)).collect::<Result<_>>()?;
-    let work = Preparation::begin(&config.data_dir).context("cannot write into the data folder")?;
-    let Examined { mut stored, database, notes, plan, anchor_damage } =
-        Examined::read(config, program, &work.scratch, backup.as_ref(), &peers)?;
-    let hubs: Vec<u64> =
-        stored.members.iter().flat_map(|members| members.nodes().map(|(id, _)| *id)).collect();
-    ensure!(hubs.len() <= 1, "this hub is one of a group, which has what it has lost: {}", remedy(false));
-    ensure!(
-        hubs.iter().all(|hub| *hub == config.hub_id.get()),
-        "this is the folder of h{}: give --node-id",
-        listed(&hubs)
-    );
-
-    let mut report = Report::default();
-    stored.damage.drain(..).chain(anchor_damage).for_each(|damage| report.damaged(damage));
-    if stored.next_index == 0 && report.is_empty() {
-        ensure!(
-            !peers.is_empty() || backup.is_some() && config.data_dir.join(FORMAT_FILE).exists(),
-            "{} has no data of a hub: name its folder with --data-dir",
-            config.data_dir.display()
-        );
-    } else if report.is_empty() {
-        ensure!(
-            backup
-                .as_ref()
-                .and_then(|backup| backup.group)
-                .is_none_or(|group| group == stored.identity.group),
-            "no file is damaged, but the backup is of another server. If this one has begun anew after a loss, start it, and run \
-             `hubctl restore`"
-        );
-        if request.open.is_empty() {
-            return Ok(false);
-        }
-    }
-    let sources = Sources {
-        config,
-        program,
-        scratch: &work.scratch,
-        backup: backup.as_ref(),
-        database: &database,
-        peers: &peers,
-        notes: &notes,
+    check_format(&config.data_dir)?;
+    let report = match &request.key_file {
+        Some(key_file) => replay_archive(config, request, key_file, &Outside::system())?,
+        None => repair_folder(config, request, program)?,
     };
-    let mut base = sources.base(plan, &stored, &mut report)?;
-    rebuild_anchor(&sources, &mut base, request, &work.new.join(ANCHOR_FOLDER), &mut report)?;
-    open_forums(&mut base, &request.open, &mut report)?;
-    let kept_index = if plan == Plan::Keep { stored.next_index } else { 0 };
-    match base.lost_end {
-        Some(recovery) => base.state.note_recovery(recovery),
-        None => base.state.begin_archive_epoch(kept_index, Io::system().now_ms()),
-    }
-    base.state.check_invariants()?;
-
-    stored::install(
-        config,
-        &work.new,
-        &base.state,
-        (stored.identity.folder, base.group),
-        stored.next_index + 1,
-    )?;
-    work.commit(&report.to_string()).context("cannot write into the data folder")?;
-    Ok(true)
+    Ok(Recovered { has_losses: names_loss(&report), report })
 }
 
-fn open_peer(dir: &Path) -> Result<Salvage> {
-    let database = Salvage::of_folder(dir);
-    database
-        .path
-        .metadata()
-        .map_err(|error| paths::explain(&database.path, &error))
-        .with_context(|| format!("--peer {}: this is not a peer's data folder", dir.display()))?;
-    ensure!(!is_in_use(dir)?, "--peer {}: stop that peer first", dir.display());
-    Ok(database)
-}
-
-/// Makes the anchor's folder `new`.
-fn rebuild_anchor(
-    sources: &Sources<'_>,
-    base: &mut Base<'_>,
+/// Recovers the server from its archive, and returns the report. Simulations call this with their own `outside`.
+#[doc(hidden)]
+pub fn replay_archive(
+    config: &HubConfig,
     request: &Request,
-    new: &Path,
-    report: &mut Report,
-) -> Result<()> {
-    let old = sources.config.data_dir.join(ANCHOR_FOLDER);
-    let Outcome { missing, uncertain, .. } = rebuild_database(sources, base, &old, new)?;
-    let Base { state, anchor, restored, .. } = base;
-    let own: Vec<PathBuf> = [old.as_path()]
-        .into_iter()
-        .chain(restored.iter().filter_map(|one| one.path.parent()))
-        .map(Path::to_owned)
-        .collect();
-    let others: Vec<PathBuf> = request.peers.iter().chain(&request.backup).cloned().collect();
-    let paths = files::gather(state, *anchor, &own, &others, new)?;
-
-    missing.iter().for_each(|(forum, ids)| {
-        report.lost(format!("{} of {forum}: {}", report::counted(ids.len(), "message"), listed(ids)))
-    });
-    if !paths.is_empty() {
-        report.lost(format!(
-            "{} of images or published files; `hubctl check` lists them",
-            report::counted(paths.len(), "file")
-        ));
-    }
-    if !uncertain.is_empty() {
-        report.lost(format!(
-            "perhaps settings, subscriptions or old messages of {}, or changes to them",
-            listed(&uncertain)
-        ));
-    }
-    let lacks_settings = !uncertain.is_empty() && request.backup.is_none();
-    let losses = Losses { forums: missing.keys().copied().collect(), paths, lacks_settings };
-    if request.accept_loss {
-        missing.iter().try_for_each(|(forum, ids)| commands::remove_messages(state, *forum, ids))?;
-        files::give_up(state, *anchor, &losses.paths)?;
-    } else if losses != Losses::default() {
-        losses.store(new)?;
-        report.note("the hub reports these losses until this runs again with a backup that has them, or with --accept-loss".to_owned());
-    }
-
-    let peer = state.peer(*anchor).context("the state has no anchor")?.clone();
-    let io = Io::system();
-    let renewed =
-        || Identity { secret: PeerSecret::random(&io), peer_id: Some(peer.id), joined_at_ms: io.now_ms() };
-    let identity = identity_of(&peer, &old).unwrap_or_else(renewed);
-    replace_secret(&peer, identity.secret.sha256())
-        .into_iter()
-        .try_for_each(|command| commands::apply(state, command))?;
-    Ok(identity.store(new)?)
+    key_file: &Path,
+    outside: &Outside,
+) -> Result<String> {
+    let key = RecoveryKey::read(key_file).with_context(|| format!("--key-file {}", key_file.display()))?;
+    let Request { yes, wait_s, history, peers, accept_loss, .. } = request.clone();
+    let request = replay::Request { key, yes, wait_s, history, peers, accept_loss };
+    replay::run(&config.recovery(), &request, outside, &|routes, connections| {
+        rescue_port::open(config, &request.key, &outside.io, routes, connections).boxed_local()
+    })
 }
 
-fn rebuild_database(sources: &Sources<'_>, base: &mut Base<'_>, old: &Path, new: &Path) -> Result<Outcome> {
-    let out = Rebuild::begin(new)?;
-    let mut merge = Merge::new(&base.state, base.anchor, Some(&out));
-    let current: Vec<&Salvage> = base.later.iter().copied().chain(&base.restored).collect();
-    current.iter().try_for_each(|database| merge.add_current(database))?;
-    // An older database may be the only one that has a forum.
-    let is_older = |database: &&Salvage| current.iter().all(|one| one.path != database.path);
-    let set_aside = Salvage::of_set_aside(old);
-    for database in [sources.database].into_iter().chain(&set_aside).filter(is_older) {
-        if current.is_empty() { merge.add_own(database, old) } else { merge.add_other(database) }?;
-    }
-    sources.peers.iter().filter(is_older).try_for_each(|database| merge.add_other(database))?;
-    if let Some(backup) = sources.backup.filter(|_| base.restored.is_none()) {
-        backup::add_rows(backup, &mut merge, backup.group == Some(base.group))?;
-    }
-    let outcome = merge.finish(0)?;
-    if base.must_skip_records {
-        base.state.skip_lost_records(base.state.newest(), Io::system().now_ms());
-    }
-    out.finish(base.state.newest())?;
-    Ok(outcome)
+fn repair_folder(config: &HubConfig, request: &Request, program: &Path) -> Result<String> {
+    let Request { backup, peers, accept_loss, open, .. } = request.clone();
+    let request = repair::Request { backup, peers, accept_loss, open };
+    repair::run(&config.recovery(), &request, program, &|dir, backup| {
+        temporary_hub::restore(config, dir, backup)
+    })
 }
 
-fn open_forums(base: &mut Base<'_>, asked: &[String], report: &mut Report) -> Result<()> {
-    let locked = base.state.forums().filter(|forum| forum.access.password.as_deref() == Some(LOST_PASSWORD));
-    let mut forums: Vec<ForumId> = locked.map(|forum| forum.id).collect();
-    if !asked.iter().any(|name| name == "all") {
-        let find = |name: &String| {
-            let forum = typed(name, 'f').and_then(ForumId::new).filter(|forum| forums.contains(forum));
-            forum.with_context(|| {
-                format!("--open {name}: this is no forum that was closed because its password is lost")
-            })
-        };
-        forums = asked.iter().map(find).collect::<Result<_>>()?;
+// The items below were released here. They are no re-exports, because `make api` cannot follow one into another crate.
+
+/// What the operator of a standalone server does about damage.
+pub const RECOVER: &str = advice::RECOVER;
+
+/// The addresses of the group's hubs, as the data folder last noted them.
+pub fn noted_hubs(data_dir: &Path) -> Option<String> {
+    advice::noted_hubs(data_dir)
+}
+
+/// Reads a copy of the Raft log in a process of its own, because sled ends the process that finds certain damage.
+pub mod log_reader {
+    use std::{ffi::OsString, path::Path, process::ExitCode};
+
+    use anyhow::Result;
+    use loop_hub_recovery::log_reader;
+    use loop_raft_store::{log_store::Engine, raft_types::Entry};
+
+    /// The first argument that makes `loop-hub` this process.
+    pub const ARGUMENT: &str = log_reader::ARGUMENT;
+
+    /// Prints the entries of the log that the arguments name, each after its length.
+    pub fn main(arguments: &[OsString]) -> ExitCode {
+        log_reader::main(arguments)
     }
-    forums.iter().try_for_each(|forum| commands::set_password(&mut base.state, *forum, ""))?;
-    let (private, public): (Vec<_>, Vec<_>) =
-        forums.into_iter().partition(|forum| base.state.is_shut_out(None, *forum));
-    if !public.is_empty() {
-        report.note(format!("everybody can read {} now", listed(&public)));
+
+    /// Returns the readable entries of the log in `dir`, and its damage. `copy` is a new folder.
+    pub fn read(
+        program: &Path,
+        engine: Engine,
+        dir: &Path,
+        copy: &Path,
+    ) -> Result<(Vec<Entry>, Option<String>)> {
+        log_reader::read(program, engine, dir, copy)
     }
-    if !private.is_empty() {
-        report.note(format!("{} need no password now, and stay closed to strangers", listed(&private)));
+
+    /// Copies a folder, which may be missing. Returns the damage if the disk cannot read one of its files.
+    pub fn copy_folder(from: &Path, to: &Path) -> Result<Option<String>> {
+        log_reader::copy_folder(from, to)
     }
-    Ok(())
 }

@@ -9,6 +9,10 @@ use loop_hub_consensus::{
     log::{AgreedLog, PROPOSE_WITHIN},
 };
 use loop_hub_ops::health::Health;
+use loop_hub_recovery::{
+    advice::{RECOVER, is_alone},
+    site_notes,
+};
 use loop_net::{
     io::{Acceptor, BoxedConnection},
     seldom::Seldom,
@@ -29,11 +33,7 @@ use tokio::{runtime::Builder, sync::mpsc, task::spawn_blocking, time::sleep};
 use tokio_util::sync::CancellationToken;
 
 use super::anchor_repair::{self, AheadOfLog};
-use crate::{
-    advice::{RECOVER, is_alone},
-    config::{AnchorConfig, HubConfig},
-    site_notes,
-};
+use crate::config::{AnchorConfig, HubConfig};
 
 /// Connections of the anchor: its work stream, and copies on their way.
 pub const CONNECTIONS_MAX: usize = 64;
@@ -114,7 +114,7 @@ impl Anchor {
                 env,
                 log,
                 health,
-                is_alone: is_alone(hub),
+                is_alone: is_alone(&hub.consensus()),
                 pipes,
                 shutdown,
             },

@@ -8,6 +8,11 @@ use std::{
 use anyhow::{Context, Result};
 use loop_hub_consensus::log::{AgreedLog, PROPOSE_WITHIN};
 use loop_hub_ops::health::Health;
+use loop_hub_recovery::{
+    advice::RECOVER,
+    losses::Losses,
+    rebuild::{Merge, anchor_of, replace_secret},
+};
 use loop_peer::{
     backend::embedded::{Rebuild, Salvage, set_aside},
     identity::PeerSecret,
@@ -15,12 +20,6 @@ use loop_peer::{
 use loop_proto::ids::{HubId, PeerId};
 use loop_raft_store::machine::{HubState, PeerState};
 use tokio::{task::spawn_blocking, time::sleep};
-
-use crate::{
-    advice::RECOVER,
-    losses::Losses,
-    rebuild::{Merge, anchor_of, replace_secret},
-};
 
 const RETRY_AFTER: Duration = Duration::from_millis(100);
 /// How often the noted losses are compared with what checks have found.

@@ -5,6 +5,7 @@
 use std::{io, path::PathBuf, sync::Arc, time::Duration};
 
 use loop_hub_consensus::group::Group;
+use loop_hub_recovery::advice::noted_hubs;
 use loop_net::{
     private_file,
     secret::Secret,
@@ -14,7 +15,7 @@ use loop_net::{
 use loop_proto::hub_folder::JOIN_STRING;
 use tokio::task::spawn_blocking;
 
-use crate::{advice::noted_hubs, config::HubConfig};
+use crate::config::HubConfig;
 
 /// How often it is looked whether there are other hubs.
 const LOOK_EVERY: Duration = Duration::from_secs(1);

@@ -25,6 +25,8 @@ pub mod private_file;
 pub mod proxies;
 pub mod pulse;
 pub mod queue;
+#[doc(hidden)]
+pub mod race;
 pub mod rtt;
 pub mod secret;
 pub mod seldom;

@@ -94,7 +94,7 @@ pub use outbox::{Mailbox, Readers};
 pub use peers::{Breach, Peer, PeerState, Unwanted};
 pub use record::{Assignment, FactsBody, Record, RecordBody, TaskBody};
 pub use replica::{JoinStage, Joining, Replica, ReplicaRole, ReplicaState};
-pub use resumption::Salvaged;
+pub use resumption::{ID_JUMP_MIN, Salvaged};
 pub use sessions::{SessionId, SessionKey, Visitor};
 pub use state::{HubState, NextIds};
 pub use uploads::{Upload, Uploads};

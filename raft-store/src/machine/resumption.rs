@@ -25,8 +25,10 @@ use super::{
     uploads::UploadStep,
 };
 
-/// More ids of any kind than minutes at full speed give out.
-const SPARE_IDS: u64 = 1_000_000;
+/// A recovery that may have lost the end of the log skips at least so many ids of each kind, unless they are nearly used up. That is more
+/// than minutes at full speed give out.
+#[doc(hidden)]
+pub const ID_JUMP_MIN: u64 = 1_000_000;
 /// A lost server is assumed to have given out ids at this rate, which is that of a load test.
 const IDS_PER_MS: u64 = 10;
 /// The unused ids last for at least so many cycles. A cycle is the unit that limits a jump, so the ids never run out.
@@ -108,7 +110,7 @@ impl HubState {
     #[doc(hidden)]
     pub fn skip_lost_records(&mut self, last_seen: u64, now_ms: u64) {
         let by_clock = now_ms.max(self.now.0) * RECORDS_PER_MS;
-        self.skip_records(by_clock.max(last_seen + SPARE_IDS));
+        self.skip_records(by_clock.max(last_seen + ID_JUMP_MIN));
     }
 
     /// Notes that the state was repaired outside the log, so that its next archive outranks the earlier ones.
@@ -213,7 +215,7 @@ fn first_id_after_loss(next: u64, max: u32, since_ms: u64, now_ms: u64) -> u64 {
     // With a power of two, sources that have used different numbers of ids agree on the cycle.
     let Some(cycle) = (left / CYCLES_LEFT_MIN).checked_ilog2().map(|bits| 1_u64 << bits) else { return next };
 
-    let maybe_used = SPARE_IDS + now_ms.saturating_sub(since_ms) * IDS_PER_MS;
+    let maybe_used = ID_JUMP_MIN + now_ms.saturating_sub(since_ms) * IDS_PER_MS;
     let lowest = next + maybe_used.min(2 * cycle);
     lowest + (now_ms * IDS_PER_MS).wrapping_sub(lowest) % cycle
 }

@@ -2,17 +2,12 @@
 //!
 //! That world gets copies of the peers' disks. So the original one can go on as if it had not been lost, and be lost again later.
 
-use std::{
-    collections::BTreeMap,
-    fs,
-    path::{Path, PathBuf},
-    time::Duration,
-};
+use std::{collections::BTreeMap, fs, path::PathBuf, time::Duration};
 
 use anyhow::Result;
 use loop_hub::{
     config::HubConfig,
-    recovery::{self, Lock, Request},
+    recovery::{self, Outside, Request},
 };
 use loop_proto::hub_folder::{ANCHOR_FOLDER, LOG_FOLDER, SNAPSHOT_FOLDER};
 use rand::RngExt;
@@ -57,20 +52,17 @@ impl World {
         let key_file = self.folder.path().join("key");
         fs::write(&key_file, recovery_key().expose())?;
         let mut request = Request::default();
-        request.key_file = Some(key_file);
         request.yes = true;
         request.history = history;
         request.peers = sources.iter().map(|peer| self.peers[*peer].folder.clone()).collect();
 
         let hub = &self.hubs[0];
         fs::create_dir_all(&hub.folder)?;
-        let lock = Lock::take(&hub.folder)?;
         let config = HubConfig { data_dir: hub.folder.clone(), ..hub.config()? };
         // The system's clock is the runtime's in a simulation, so a runtime that is not paused would ask itself for the time.
         let paused = || Builder::new_current_thread().enable_time().start_paused(true).build();
-        let recovered = recovery::simulated(hub.io(self.rng.random()), paused, || {
-            recovery::recover(&config, &request, Path::new("loop-hub"), &lock)
-        })?;
+        let outside = Outside { io: hub.io(self.rng.random()), new_runtime: paused };
+        let report = recovery::replay_archive(&config, &request, &key_file, &outside)?;
 
         fs::rename(hub.folder.join(ANCHOR_FOLDER), &self.peers[0].folder)?;
         for name in [LOG_FOLDER, SNAPSHOT_FOLDER] {
@@ -83,8 +75,8 @@ impl World {
             }
             dir.sync()?;
         }
-        self.trace.remark("recover", &recovered.report);
-        Ok(recovered.report)
+        self.trace.remark("recover", &report);
+        Ok(report)
     }
 
     /// Makes what has happened in a successor a part of this run's digest and story.

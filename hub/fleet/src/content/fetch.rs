@@ -1,14 +1,19 @@
 //! Getting a file for browsers: from the fastest holder, from a second one if that is slow, and checked as a whole.
 
-use std::{collections::VecDeque, time::Duration};
+use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use futures::{StreamExt, stream::FuturesUnordered};
 use loop_hub_gateway::CallError;
-use loop_proto::{content::PIECE_BYTES_MAX, ids::PeerId, uploads::untold, v1, v1::rows_request};
+use loop_net::race::Race;
+use loop_proto::{
+    content::PIECE_BYTES_MAX,
+    ids::PeerId,
+    uploads::untold,
+    v1::{self, rows_request},
+};
 use loop_raft_store::machine::ContentFile;
 use metrics::counter;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep};
 
 use super::{
     parts::{AskError, Content, PIECE_WITHIN, hash_of},
@@ -76,38 +81,6 @@ fn sort_holders(holders: &mut [(PeerId, PeerLocation)], pace: impl Fn(PeerId, &P
     });
 }
 
-/// Requests that start one after the other: each when the one before has ended, or is overdue.
-struct Race<F> {
-    waiting: VecDeque<(Duration, F)>,
-    started: FuturesUnordered<F>,
-}
-
-impl<F: Future> Race<F> {
-    fn new() -> Self {
-        Self { waiting: VecDeque::new(), started: FuturesUnordered::new() }
-    }
-
-    fn add(&mut self, overdue_after: Duration, request: F) {
-        self.waiting.push_back((overdue_after, request));
-    }
-
-    /// The next result; `None`: all have ended.
-    async fn next(&mut self) -> Option<F::Output> {
-        loop {
-            let mut patience = HEDGE_AFTER_MAX;
-            if self.started.len() < AT_ONCE
-                && let Some((overdue_after, request)) = self.waiting.pop_front()
-            {
-                patience = overdue_after;
-                self.started.push(request);
-            }
-            if let Ok(result) = timeout(patience, self.started.next()).await {
-                return result;
-            }
-        }
-    }
-}
-
 impl Content {
     /// The bytes of a published file. Whoever asks says how long it may take, the wait for a place included.
     pub async fn fetch(&self, path: &str, file: &ContentFile) -> Result<Bytes, CallError> {
@@ -124,7 +97,7 @@ impl Content {
     async fn try_fetch(&self, path: &str, file: &ContentFile) -> Result<Option<Bytes>, CallError> {
         let (full_path, path) = (path, untold(path));
         let (began_at, mut has_answer) = (Instant::now(), false);
-        let mut race = Race::new();
+        let mut race = Race::new(AT_ONCE);
         for (peer, at) in self.holders(file) {
             race.add(hedge_delay(self.pace(peer, &at), file.size), self.get_in_turn(peer, at, path, file));
         }
@@ -254,7 +227,7 @@ mod tests {
             ([(9000, true), (20, false), (10, true)], (2, 280, 3)),
         ] {
             let (asked, began_at) = (&Cell::new(0), Instant::now());
-            let mut race = Race::new();
+            let mut race = Race::new(AT_ONCE);
             for (at, (takes_ms, has_it)) in holders.into_iter().enumerate() {
                 race.add(hedge_delay(Duration::ZERO, 1), async move {
                     asked.set(asked.get() + 1);

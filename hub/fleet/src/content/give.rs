@@ -202,7 +202,7 @@ impl Content {
 
     /// The same, but it waits for this hub's anchor if that is connecting again.
     pub async fn has_peers_by(&self, deadline: Instant) -> bool {
-        self.has_peers() || self.mesh.presence.await_anchor(|_| true, deadline).await
+        self.mesh.presence.look_by(deadline, || self.has_peers()).await
     }
 
     /// Peers that may be asked to keep the file of this path and size.

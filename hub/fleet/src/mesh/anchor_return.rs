@@ -14,8 +14,14 @@ use super::presence::Presence;
 const BACK_WITHIN: Duration = Duration::from_secs(3);
 
 impl Presence {
+    /// Returns what `look` finds among the connected peers. If that is empty or false, it looks again when the anchor is back.
+    pub(crate) async fn look_by<T: Default + PartialEq>(&self, deadline: Instant, look: impl Fn() -> T) -> T {
+        let found = look();
+        if found == T::default() && self.await_anchor(|_| true, deadline).await { look() } else { found }
+    }
+
     /// Whether a second attempt is worthwhile: the anchor `is_wanted`, has left a moment ago, and is back by the deadline.
-    pub(crate) async fn await_anchor(&self, is_wanted: impl Fn(PeerId) -> bool, deadline: Instant) -> bool {
+    pub(super) async fn await_anchor(&self, is_wanted: impl Fn(PeerId) -> bool, deadline: Instant) -> bool {
         let left = *self.anchor_left.lock();
         let Some((anchor, left_at)) =
             left.filter(|(anchor, at)| at.elapsed() < BACK_WITHIN && is_wanted(*anchor))
@@ -67,10 +73,12 @@ mod tests {
             let (rows, request) = (PeerRows::new(mesh.clone(), Io::system()), v1::RowsRequest::default());
             let deadline = Instant::now() + 3 * BACK_WITHIN;
             let asked = rows.ask(&request, Holders::Of(vec![peer]), deadline, |_| Ok(()));
-            let (answer, _) = tokio::join!(asked, async {
+            let looked = mesh.presence.look_by(deadline, || mesh.presence.count() > 0);
+            let (answer, has_peers, _) = tokio::join!(asked, looked, async {
                 sleep(away).await;
                 come()
             });
+            assert_eq!(has_peers, expected.is_ok(), "{is_anchor} {away:?}");
             assert_eq!(answer.map(drop), expected, "{is_anchor} {away:?}");
         }
     }

@@ -126,11 +126,7 @@ impl Placement {
 
     /// As [`Self::choose_for`], but it waits for this hub's anchor if that is connecting again and no other peer is there.
     pub async fn choose_by(&self, is_confined: bool, deadline: Instant) -> Vec<PeerId> {
-        let chosen = self.choose_for(is_confined);
-        if chosen.is_empty() && self.presence.await_anchor(|_| true, deadline).await {
-            return self.choose_for(is_confined);
-        }
-        chosen
+        self.presence.look_by(deadline, || self.choose_for(is_confined)).await
     }
 
     /// Whether the forum's peers allow that a hub drafts its writes. If those that are connected cannot keep up, writers have to wait for

@@ -8,7 +8,8 @@ use loop_proto::{
 use loop_raft_store::machine::{Peer, PeerState};
 use tonic::Status;
 
-use super::{changes::TRIED_FOR, context::AdminContext, lists::is_sole_copy};
+use super::{context::AdminContext, lists::is_sole_copy};
+use crate::agreement::TRIED_FOR;
 
 /// The anchor that stops with this hub, unless something would be lost with it. One that is away already is left as it is: its disk
 /// may come back.

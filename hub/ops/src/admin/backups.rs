@@ -5,10 +5,8 @@ use loop_raft_store::machine::{HubState, level, sessions::PORTIONS};
 use tokio::task::yield_now;
 use tonic::Status;
 
-use super::{
-    changes::{TRIED_FOR, fresh},
-    context::AdminContext,
-};
+use super::{changes::fresh, context::AdminContext};
+use crate::agreement::TRIED_FOR;
 
 /// A page ends with the portion that brings it to this many sessions.
 const PAGE_SESSIONS: usize = 10_000;

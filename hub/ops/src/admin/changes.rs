@@ -23,13 +23,7 @@ use super::{
     preflight,
     refusal::{Asked, refusal},
 };
-
-/// How long a hub may take to catch up. A read index takes up to three round trips between hubs, 0.9 s across the world,
-/// and a lost packet adds a second.
-const FRESH_WITHIN: Duration = Duration::from_secs(3);
-/// How long a change is tried: two round trips through a follower, a lost packet and an election. With a catch-up before
-/// and after it, that is less than hubctl waits for one hub.
-pub(super) const TRIED_FOR: Duration = Duration::from_secs(4);
+use crate::agreement::{self, FRESH_WITHIN, TRIED_FOR};
 
 pub(super) async fn move_forum(
     cx: &AdminContext,
@@ -341,10 +335,7 @@ fn unclear(asked: Asked) -> &'static str {
 
 /// Has this hub see everything that was acknowledged before.
 pub(super) async fn fresh(cx: &AdminContext) -> Result<(), Status> {
-    let behind = |_| {
-        Status::unavailable("no hub leads at the moment, or this one is far behind: ask again or another")
-    };
-    cx.log.fresh(Instant::now() + FRESH_WITHIN).await.map_err(behind)
+    agreement::fresh(&cx.log).await
 }
 
 /// The context for a read that shows every change acknowledged before it, through whichever hub.

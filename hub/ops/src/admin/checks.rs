@@ -18,11 +18,8 @@ use loop_raft_store::machine::{ContentFile, Manifest, Peer, Replica, Uploads};
 use tokio::time::{Instant, timeout};
 use tonic::Status;
 
-use super::{
-    changes::{TRIED_FOR, fresh},
-    context::AdminContext,
-    verify::verify,
-};
+use super::{changes::fresh, context::AdminContext, verify::verify};
+use crate::agreement::TRIED_FOR;
 
 /// A copy with more wrong messages is made anew, so that one peer cannot have whole forums written into the log.
 const REPAIRED_IN_PLACE_MAX: u64 = 512;

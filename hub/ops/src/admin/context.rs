@@ -14,7 +14,7 @@ use loop_net::{io::Io, tls::GroupKey};
 use tokio_util::sync::CancellationToken;
 
 use super::guard::Guard;
-use crate::health::Health;
+use crate::{archive::ArchiveContext, health::Health};
 
 /// One hub's means to answer operators. Cheap to clone.
 #[derive(Clone)]
@@ -59,4 +59,11 @@ pub struct AdminContext {
     pub projection: Option<Arc<Projection>>,
     /// Ends what waits.
     pub shutdown: CancellationToken,
+}
+
+impl AdminContext {
+    pub(super) fn archive(&self) -> ArchiveContext {
+        let Self { config, io, raft, log, mesh, health, content, transfer, .. } = self.clone();
+        ArchiveContext { config, io, raft, log, mesh, health, content, transfer }
+    }
 }

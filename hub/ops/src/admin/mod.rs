@@ -16,7 +16,6 @@ mod clock;
 mod content;
 mod context;
 mod copies;
-mod copy_verifier;
 mod desk;
 mod device_registry;
 mod devices;

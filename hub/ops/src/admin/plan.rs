@@ -13,12 +13,13 @@ use tokio::time::{Instant, sleep, timeout};
 use tonic::{Request, Status};
 
 use super::{
-    changes::{TRIED_FOR, not_made},
+    changes::not_made,
     context::AdminContext,
     pass_on::{self, Leader},
     preflight::blocked_forum,
     refusal::Asked,
 };
+use crate::agreement::TRIED_FOR;
 
 /// How long a new leader may take to plan: it waits 2.6 s for peers, and commits what its other duties decide. Less than a
 /// hub waits that has passed the question on.

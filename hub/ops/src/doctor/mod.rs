@@ -1,6 +1,6 @@
 //! `loop-hub doctor`: what keeps a hub from working, looked at in the order in which it needs it, with what to do.
 //!
-//! Changes nothing, here or at other hubs, and may be run beside the hub. Never opens the log: `hub/src/recovery/` checks that.
+//! Changes nothing, here or at other hubs, and may be run beside the hub. Never opens the log: `hub/recovery/` checks that.
 
 mod config;
 mod here;

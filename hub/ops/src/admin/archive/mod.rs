@@ -1,18 +1,17 @@
-//! Writes the archive to peers, and answers operators about it. `docs/design/archive.md` describes the method.
-//!
-//! The leader keeps no copy and no record of its own: it continues each peer's copy from the head that it finds there. So a slow or
-//! lying peer holds up no other, and a new leader needs no handover.
+//! Answers operators about the archive, and about the newer data that peers have after a recovery.
 
-mod capture;
-mod holders;
-mod items;
-mod link;
 mod newer_data;
 mod requests;
-mod supervisor;
-mod upload;
-mod writer;
 
+use futures::future::BoxFuture;
+use loop_proto::v1;
+use loop_raft_store::log_store::Sink;
+
+use super::context::AdminContext;
 pub use newer_data::watch_newer_data;
 pub(super) use requests::{manage, recovery_key};
-pub use supervisor::run_archive;
+
+/// Runs the archive's writer for as long as the hub runs. It does nothing while another hub leads. `settings` has this hub's options.
+pub fn run_archive(cx: AdminContext, work: Sink, settings: v1::ArchiveSettings) -> BoxFuture<'static, ()> {
+    crate::archive::run(cx.archive(), work, settings)
+}

@@ -17,9 +17,10 @@ use prost::Message;
 use tokio::time::sleep;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::{link::Link, requests::recovery_key};
+use super::requests::recovery_key;
 use crate::{
     admin::{context::AdminContext, import::lacks_saved_messages},
+    archive::Link,
     archive_progress::NewerData,
 };
 
@@ -47,7 +48,7 @@ pub fn watch_newer_data(cx: AdminContext) -> BoxFuture<'static, ()> {
 }
 
 async fn watch(cx: AdminContext, peer: PeerId) {
-    let mut folder = Folder { link: Link::new(&cx, peer), cx, compared: None };
+    let mut folder = Folder { link: Link::new(&cx.archive(), peer), cx, compared: None };
     let mut pause = TICK;
     loop {
         if let Err(error) = folder.compare().await {

@@ -11,15 +11,14 @@ use loop_proto::{
 use tokio::task::spawn_blocking;
 use tonic::{Request, Status};
 
-use super::{
-    link::Link,
-    supervisor::{chosen, new_copy},
-};
-use crate::admin::{
-    changes::{fresh, propose},
-    context::AdminContext,
-    pass_on::{Leader, to_leader},
-    refusal::Asked,
+use crate::{
+    admin::{
+        changes::{fresh, propose},
+        context::AdminContext,
+        pass_on::{Leader, to_leader},
+        refusal::Asked,
+    },
+    archive::{ArchiveContext, Link, chosen, new_copy},
 };
 
 /// Whoever has a copy can try secrets without limit, so the secret must look generated.
@@ -36,7 +35,7 @@ pub(in crate::admin) async fn manage(
         Some(Action::Read(read)) => {
             let peer =
                 PeerId::new(read.peer_id).ok_or_else(|| Status::invalid_argument("no peer is named"))?;
-            let data = Link::new(cx, peer).fetch(ContentHash::from_bytes(&read.piece)).await;
+            let data = Link::new(&cx.archive(), peer).fetch(ContentHash::from_bytes(&read.piece)).await;
             return Ok(v1::ArchiveReply { data: data.map_err(unavailable)?, ..reply });
         }
         _ if !cx.raft.is_leader() => {
@@ -58,7 +57,7 @@ pub(in crate::admin) async fn manage(
         }
         Some(Action::Discard(_)) => {
             for peer in cx.health.peers_with_forgotten_data() {
-                Link::new(cx, peer).call(Kind::Discard(true)).await.map_err(unavailable)?;
+                Link::new(&cx.archive(), peer).call(Kind::Discard(true)).await.map_err(unavailable)?;
                 reply.discarded.push(peer.get());
             }
         }
@@ -66,7 +65,7 @@ pub(in crate::admin) async fn manage(
     }
 
     fresh(cx).await?;
-    let copies = copies(cx);
+    let copies = copies(&cx.archive());
     Ok(v1::ArchiveReply {
         key_id: cx.log.read(|state| state.archive().key_id.clone()),
 
@@ -82,7 +81,7 @@ fn unavailable(error: impl ToString) -> Status {
 }
 
 /// Includes the peers that the next tick will choose, so that `archive wait` waits for one that has just connected.
-fn copies(cx: &AdminContext) -> Vec<v1::ArchiveCopy> {
+fn copies(cx: &ArchiveContext) -> Vec<v1::ArchiveCopy> {
     let (mut copies, mut chosen) = (cx.health.archive_copies(), chosen(cx));
     copies.retain(|copy| {
         PeerId::new(copy.peer_id).is_some_and(|peer| !cx.log.read(|state| state.is_removed(peer)))

@@ -12,12 +12,13 @@ use tonic::{Code, Status};
 
 use super::{
     super::{
-        changes::{TRIED_FOR, fresh, not_made},
+        changes::{fresh, not_made},
         context::AdminContext,
         refusal::Asked,
     },
     erased::Erased,
 };
+use crate::agreement::TRIED_FOR;
 
 pub(super) const FULL: &str = "the hubs hold as much as they may, see `hubctl bounds`; the rest is taken once volunteers' machines have \
                     caught up";

@@ -12,7 +12,7 @@ use loop_proto::{
     v1::{self, backup_step::Step, fact::Kind as Row},
 };
 use loop_raft_store::machine::{
-    Forum, HubState, level,
+    Forum, HubState, ID_JUMP_MIN, level,
     tombstones::{UserTombstone, of_forum},
 };
 use tokio::task::spawn_blocking;
@@ -22,9 +22,6 @@ use super::{
     super::{changes::fresh, context::AdminContext},
     piece::{Import, LeftOut},
 };
-
-/// A recovery that loses the end of the log skips at least so many message ids. Higher ones are another history's, or in use again.
-const SKIPPED_IDS: u32 = 1_000_000;
 
 /// Where a saved forum's messages go.
 enum Destination {
@@ -224,8 +221,9 @@ impl Saved {
             && known.is_none_or(|known| known.with_ids(row.id..=row.id).next().is_none())
     }
 
+    /// Higher message ids are another history's, or in use again.
     fn last_skipped(&self) -> u32 {
-        self.recovery.last_message.saturating_add(SKIPPED_IDS)
+        self.recovery.last_message.saturating_add(ID_JUMP_MIN as u32)
     }
 
     /// Whether the hubs have the hash of every message since the recovery, and so know which of the higher ids are free.

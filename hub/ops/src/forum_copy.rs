@@ -1,0 +1,74 @@
+//! Gets a forum's copy from a peer, for a backup or for the archive.
+
+use futures::{StreamExt, stream};
+use loop_atomjump::Rule;
+use loop_hub_consensus::log::AgreedLog;
+use loop_hub_fleet::{
+    breaches::Case,
+    mesh::Mesh,
+    transfer::{CopyStream, Transfer},
+};
+use loop_proto::ids::{ForumId, PeerId};
+use tonic::Status;
+
+use crate::{agreement::fresh, copy_verifier::Expected};
+
+/// A copy that a peer has begun to send.
+pub(super) struct OpenCopy {
+    pub expected: Expected,
+    pub chunks: CopyStream,
+    pub accuser: Accuser,
+}
+
+impl OpenCopy {
+    pub async fn of(
+        log: &AgreedLog,
+        mesh: &Mesh,
+        transfer: &Transfer,
+        forum: ForumId,
+        without_majority: bool,
+    ) -> Result<Self, Status> {
+        let before = log.read(|state| state.known_messages(forum));
+        let (peer, mut chunks) = transfer.keep_with_source(forum).await?;
+        let first = chunks.next().await.transpose()?.unwrap_or_default();
+        let header = first.header.clone().ok_or_else(|| Status::unavailable("the copy has no header"))?;
+        if !without_majority {
+            fresh(log).await?;
+        }
+        let expected = log.read(|state| {
+            // Without a majority, a peer may be ahead of this hub.
+            let is_comparable = !without_majority || header.cursor <= state.newest();
+            let known = before.zip(state.known_messages(forum)).filter(|_| is_comparable);
+            Some(Expected { header, key: state.forum(forum)?.key, known })
+        });
+        Ok(Self {
+            expected: expected.ok_or_else(|| Status::not_found(format!("{forum} has been closed")))?,
+            chunks: stream::iter([Ok(first)]).chain(chunks).boxed(),
+            accuser: Accuser { log: log.clone(), mesh: mesh.clone(), forum, peer },
+        })
+    }
+}
+
+/// Notes that a copy is damaged, so that the next one comes from another peer.
+pub(super) struct Accuser {
+    log: AgreedLog,
+    mesh: Mesh,
+    forum: ForumId,
+    peer: PeerId,
+}
+
+impl Accuser {
+    pub fn accuse(&self, why: &str) -> Status {
+        let Self { ref log, ref mesh, forum, peer } = *self;
+        let details = format!("the copy of {forum} on {peer} is damaged: {why}");
+        // Operators' log filters know the line by this target.
+        tracing::warn!(target: "loop_hub_ops::admin::copies", "{details}");
+        let status = Status::data_loss(&details);
+        // A gap is not the fault of the peers that have it.
+        if log.read(|state| state.forum(forum).is_none_or(|forum| forum.gap.is_none())) {
+            let case = Case { forum: forum.get(), details, is_proven: false, ..Case::of(peer, Rule::Rows) };
+            mesh.evidence.note(log.now(), case);
+        }
+        status
+    }
+}

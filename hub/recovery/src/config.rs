@@ -1,0 +1,12 @@
+//! The part of a hub's configuration that a recovery uses.
+
+use loop_hub_consensus::config::ConsensusConfig;
+
+/// Describes the hub that is recovered.
+pub struct RecoveryConfig {
+    /// The hub's id, addresses, data folder and log engine.
+    pub hub: ConsensusConfig,
+    pub has_anchor: bool,
+    /// The anchor's limit of disk space, if it has one.
+    pub anchor_disk_bytes: Option<u64>,
+}

@@ -1,0 +1,358 @@
+//! Brings an old state up to date with peers' databases, after the log that led from one to the other was lost.
+//!
+//! The databases are believed: what they have is added, and the messages that they lack were deleted. Ids stay. Peers know no
+//! passwords, so a forum whose password may have changed is closed.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use anyhow::{Context, Result, ensure};
+use loop_atomjump::import::is_shown;
+use loop_peer::backend::embedded::Salvage;
+use loop_proto::{
+    ids::{ForumId, ForumKey, PeerId},
+    import_file::{LOST_PASSWORD, ROWS_BYTES_MAX},
+    sites::Scope,
+    uploads::UploadName,
+    v1::{self, command::Body, fact::Kind as Row},
+};
+use loop_raft_store::machine::{
+    Access, Fingerprint, Forum, HubState, KnownMessages, level,
+    sites::{Entry, Kind, Value},
+};
+
+use super::{absence::Absence, sites};
+use crate::{
+    commands::{apply, remove_entry, remove_messages, set_password, store_entry},
+    rebuild::key_of,
+    report::Report,
+    site_notes::SiteNotes,
+};
+
+/// What a row takes in a command besides its own bytes, at most.
+const ROW_HEAD_BYTES: usize = 16;
+
+/// The state that is brought up to date, and how it relates to the databases.
+pub struct Forward<'a> {
+    pub state: &'a mut HubState,
+    pub anchor: PeerId,
+    /// The last of the databases' records whose effects the state has.
+    pub base_record: u64,
+    /// The state's inboxes have had all messages before this one, and the teams may have dealt with them.
+    pub first_new_message: u64,
+    /// The time of the state, or of the backup that it was restored from, if there is either.
+    pub saved_at_ms: Option<u64>,
+    pub now_ms: u64,
+    pub absence: Absence<'a>,
+    /// There is no database, and the anchor's new one is made from the state's records.
+    pub keeps_records: bool,
+    pub changes: Changes,
+}
+
+/// What has changed, beyond messages.
+#[derive(Default)]
+pub struct Changes {
+    /// Forums that are closed because their passwords are not known.
+    pub locked: Vec<ForumId>,
+    /// How many forums the state had that were deleted since.
+    pub closed: usize,
+    /// Forums that no database has, and that other peers may have.
+    pub elsewhere: Vec<ForumId>,
+    /// How many accounts it had that were erased since.
+    pub erased: usize,
+    /// Messages that the state refuses, because a later user would get the id of their recipient.
+    pub unaddressed: Vec<u32>,
+    pub is_inbox_full: bool,
+    /// The images that added messages show.
+    pub images: Vec<(UploadName, v1::NamingMessage)>,
+}
+
+/// What one pass over a database finds besides messages.
+#[derive(Default)]
+struct Survey {
+    forums: BTreeMap<ForumKey, v1::ForumStored>,
+    erased_users: Vec<u32>,
+    last_message: u32,
+    last_user: u32,
+}
+
+impl Survey {
+    fn of(database: &Salvage) -> Result<Self> {
+        let mut found = Self::default();
+        database.each_row(|row| {
+            match row {
+                Row::ForumStored(row) if database.damage.is_some() || database.forums.contains(&row.id) => {
+                    if let Some(key) = key_of(&row) {
+                        found.forums.entry(key).or_insert(row);
+                    }
+                }
+                Row::UserStored(row) => {
+                    found.last_user = found.last_user.max(row.id);
+                    // An erasure leaves such a blank row.
+                    if row.created_at_s + row.updated_at_s == 0 && row.last_ip.is_empty() && !row.alerts {
+                        found.erased_users.push(row.id);
+                    }
+                }
+                Row::MessageStored(row) => {
+                    found.last_message = found.last_message.max(row.id);
+                    found.last_user = found.last_user.max(row.author_id.unwrap_or(0));
+                }
+                _ => {}
+            }
+            anyhow::Ok(())
+        })?;
+        Ok(found)
+    }
+}
+
+impl Forward<'_> {
+    /// Each forum comes from the databases that have it, up to the first intact one.
+    pub fn run(mut self, databases: &[&Salvage], notes: &SiteNotes, report: &mut Report) -> Result<Changes> {
+        let surveys: Vec<Survey> = databases.iter().map(|one| Survey::of(one)).collect::<Result<_>>()?;
+        if !self.keeps_records {
+            let cursors = databases.iter().filter_map(|database| database.cursor);
+            self.state.skip_lost_records(cursors.fold(self.base_record, u64::max), self.now_ms);
+        }
+        self.skip_seen_ids(&surveys, notes)?;
+        let outside = self.forums(databases, &surveys)?;
+        // An intact anchor that was the only peer shows how far the ids went, however old the state is.
+        let unseen_since_ms = self.saved_at_ms.filter(|_| self.absence != Absence::Deleted);
+        self.state.skip_lost_ids(unseen_since_ms.unwrap_or(self.now_ms), self.now_ms);
+
+        // Sites come first, for they decide about the images and conversations of messages.
+        sites::align(self.state, notes, &outside, report)?;
+        let (mut settled, mut seen) = (BTreeSet::new(), BTreeSet::new());
+        for (database, survey) in databases.iter().zip(&surveys) {
+            let wanted = survey.forums.iter().filter(|(key, _)| !settled.contains(*key));
+            let ids =
+                wanted.filter_map(|(key, row)| Some((row.id, self.state.forum_by_key(*key)?))).collect();
+            self.messages(database, &ids, &mut seen)?;
+            settled.extend(survey.forums.keys().copied().filter(|_| database.damage.is_none()));
+        }
+        for user in surveys.iter().flat_map(|survey| &survey.erased_users) {
+            self.changes.erased += usize::from(self.erase(*user)?);
+        }
+
+        // A desk lets only the visitor and the team in, so a password would keep no stranger out.
+        let (state, sites) = (&*self.state, self.state.sites());
+        let site_of = |forum| sites.of_forum(state.forum(forum)?.key);
+        self.changes.locked.retain(|forum| !site_of(*forum).is_some_and(|site| sites.is_desk(site)));
+        self.changes.locked.sort_unstable();
+        for forum in &self.changes.locked {
+            set_password(self.state, *forum, LOST_PASSWORD)?;
+            if !self.keeps_records {
+                self.state.skip_records(0);
+            }
+        }
+        Ok(self.changes)
+    }
+
+    /// Skips the ids of messages and users that any source shows.
+    fn skip_seen_ids(&mut self, surveys: &[Survey], notes: &SiteNotes) -> Result<()> {
+        let next = self.state.ids();
+        let (message_first, user_first) = (u32::try_from(next.message)?, u32::try_from(next.user)?);
+        let users = surveys.iter().map(|survey| survey.last_user).chain([u32::try_from(notes.next_user)?]);
+        let messages = surveys.iter().map(|survey| survey.last_message);
+        let message_last = messages.fold(message_first, u32::max);
+        let user_last = users.fold(user_first, u32::max);
+        let ids = v1::SetIdsApart { message_first, message_last, user_first, user_last };
+        apply(self.state, Body::SetIdsApart(ids)).context("cannot keep the ids of messages and users")
+    }
+
+    fn skip_forum_ids(&mut self, next: u32) -> Result<()> {
+        if self.state.level() < level::RESTORES || self.state.ids().forum >= next.into() {
+            return Ok(());
+        }
+        let step = Some(v1::backup_step::Step::NextForumId(next));
+        apply(self.state, Body::BackupStep(Box::new(v1::BackupStep { step })))
+    }
+
+    /// Opens and closes forums, and returns those that are known to have begun outside sites.
+    fn forums(&mut self, databases: &[&Salvage], surveys: &[Survey]) -> Result<BTreeSet<ForumKey>> {
+        let (mut found, mut rows, mut outside) = (BTreeSet::new(), Vec::new(), BTreeSet::new());
+        for (database, survey) in databases.iter().zip(surveys) {
+            let same_id = |row: &v1::ForumStored| self.state.forum(ForumId::new(row.id)?);
+            let agree: Vec<bool> =
+                survey.forums.iter().filter_map(|(key, row)| Some(same_id(row)?.key == *key)).collect();
+            ensure!(
+                database.damage.is_some() || agree.is_empty() || agree.contains(&true),
+                "{} is of another server, whose forums have other ids: leave it out",
+                database.path.display()
+            );
+            let new = survey.forums.iter().filter(|(key, _)| found.insert(**key));
+            rows.extend(new.map(|(key, row)| (*key, row, database)));
+        }
+
+        // Ids of forums only increase, so in this order new ones get those that they had.
+        rows.sort_unstable_by_key(|(_, row, _)| row.id);
+        for (key, row, database) in rows {
+            // A backup may lack a forum that is older than it.
+            let is_known = self.state.forum_by_key(key).is_some_and(|forum| forum.get() == row.id);
+            let known_through = if is_known { self.base_record } else { 0 };
+            let forum = self.forum(key, row.clone())?;
+            if database.passwords_changed.get(&row.id).is_none_or(|record| *record > known_through) {
+                self.changes.locked.push(forum);
+            }
+            outside.extend(sites::began_outside_sites(key, &row.title).then_some(key));
+        }
+
+        let absent: Vec<_> =
+            self.state.forums().filter(|forum| !found.contains(&forum.key)).cloned().collect();
+        absent.iter().try_for_each(|forum| self.absent_forum(forum, !databases.is_empty()))?;
+        Ok(outside)
+    }
+
+    fn absent_forum(&mut self, forum: &Forum, has_databases: bool) -> Result<()> {
+        let was_here = forum.is_served_by(self.anchor);
+        if self.absence.is_deleted(forum.key) && (was_here || self.absence != Absence::Deleted) {
+            self.changes.closed += 1;
+            return self.apply(Body::CloseForum(v1::CloseForum { forum_id: forum.id.get(), forced: true }));
+        }
+        self.changes.elsewhere.push(forum.id);
+        if !was_here || has_databases {
+            // Its row is unreadable or elsewhere, so nobody can tell whether it has got a password.
+            self.changes.locked.push(forum.id);
+        }
+        // The others would replace their copies by the anchor's empty one.
+        if was_here && has_databases && forum.serving().any(|peer| peer != self.anchor) {
+            self.state
+                .leave_to_others(forum.id, self.anchor)
+                .context("cannot leave a forum to volunteers")?;
+        }
+        Ok(())
+    }
+
+    /// The anchor's database is made from the same rows, so nobody needs the records.
+    fn apply(&mut self, body: Body) -> Result<()> {
+        apply(self.state, body).map(|()| self.state.skip_records(0))
+    }
+
+    /// Finds or opens the forum. Storing its row makes all other copies of it outdated.
+    fn forum(&mut self, key: ForumKey, row: v1::ForumStored) -> Result<ForumId> {
+        let known = self.state.forum_by_key(key).and_then(|id| self.state.forum(id)).cloned();
+        let mut access = Access::default();
+        if let Some(known) = known {
+            let is_same = known.id.get() == row.id;
+            if !is_same || !known.is_served_by(self.anchor) {
+                self.apply(Body::CloseForum(v1::CloseForum { forum_id: known.id.get(), forced: true }))?;
+                access = if is_same { known.access } else { access };
+            }
+        }
+        self.skip_forum_ids(row.id)?;
+        let (title, replicas) = (row.title.clone(), vec![self.anchor.get()]);
+        self.apply(Body::OpenForum(v1::OpenForum {
+            key: key.0.to_vec().into(),
+            replicas,
+            title,
+            decays_at_s: row.decays_at_s,
+            ..Default::default()
+        }))?;
+        let forum = self.state.forum_by_key(key).context("a forum that was opened is missing")?;
+        let (forum_id, password) = (forum.get(), access.password.as_deref().map(str::to_owned));
+        self.apply(Body::ChangeForum(v1::ChangeForum {
+            forum_id,
+            owner: access.owner,
+            password,
+            ..Default::default()
+        }))?;
+        self.store(forum, vec![Row::ForumStored(v1::ForumStored { id: forum_id, ..row })])?;
+        Ok(forum)
+    }
+
+    fn store(&mut self, forum: ForumId, rows: Vec<Row>) -> Result<()> {
+        let (forum_id, owner) = (forum.get(), self.state.forum(forum).and_then(|forum| forum.access.owner));
+        let rows = rows.into_iter().map(|row| v1::Fact { kind: Some(row) }).collect();
+        self.apply(Body::StoreRows(v1::StoreRows { forum_id, rows, newest_record: 0 }))
+            .with_context(|| format!("cannot store rows of {forum}"))?;
+        // Stored messages take a forum from its owner, as an import needs it.
+        self.apply(Body::ChangeForum(v1::ChangeForum { forum_id, owner, ..Default::default() }))
+    }
+
+    /// Stores messages, and enters the new ones in their site's inbox.
+    fn store_messages(&mut self, forum: ForumId, mut rows: Vec<v1::MessageStored>) -> Result<()> {
+        self.store(forum, rows.iter().cloned().map(Row::MessageStored).collect())?;
+        let (key, sites) = (self.state.forum(forum).context("a forum is missing")?.key, self.state.sites());
+        let is_at_desk = sites.of_forum(key).is_some_and(|site| sites.is_desk(site));
+        rows.retain(|row| is_at_desk || u64::from(row.id) >= self.first_new_message);
+        rows.sort_unstable_by_key(|row| row.id);
+        for entry in self.state.derive_conversations(key, &rows) {
+            // At earlier feature levels, a conversation cannot be replaced by a longer one.
+            if entry.key.kind == Kind::Conversation {
+                remove_entry(self.state, &entry)?;
+            }
+            self.changes.is_inbox_full |= store_entry(self.state, &entry).is_err();
+        }
+        Ok(())
+    }
+
+    /// `seen` are the messages that more advanced databases had.
+    fn messages(
+        &mut self,
+        database: &Salvage,
+        ids: &BTreeMap<u32, ForumId>,
+        seen: &mut BTreeSet<u32>,
+    ) -> Result<()> {
+        let known: BTreeMap<ForumId, KnownMessages> =
+            ids.values().filter_map(|forum| Some((*forum, self.state.known_messages(*forum)?))).collect();
+        let of_forum = |(forum, known): (&ForumId, &KnownMessages)| {
+            known.messages().map(|message| (message.id, (*forum, *message))).collect::<Vec<_>>()
+        };
+        let mut unseen: BTreeMap<u32, (ForumId, Fingerprint)> =
+            known.iter().flat_map(of_forum).filter(|(id, _)| !seen.contains(id)).collect();
+        let (mut batch, mut bytes) = (BTreeMap::<ForumId, Vec<_>>::new(), 0);
+        database.each_row(|row| {
+            let Row::MessageStored(row) = row else { return Ok(()) };
+            let Some(&forum) = ids.get(&row.forum_id).filter(|_| row.active && seen.insert(row.id)) else {
+                return Ok(());
+            };
+            let now = known.get(&forum).map(|known| (forum, known.fingerprint(&row)));
+            let is_unchanged = now.is_some() && unseen.get(&row.id) == now.as_ref();
+            if is_unchanged || is_shown(&row) {
+                unseen.remove(&row.id);
+            }
+            if is_unchanged || !is_shown(&row) {
+                return Ok(());
+            }
+            if row.whisper_to_id.is_some_and(|user| u64::from(user) >= self.state.ids().user) {
+                self.changes.unaddressed.push(row.id);
+                return Ok(());
+            }
+            let naming = v1::NamingMessage { message_id: row.id, forum_id: forum.get() };
+            self.changes.images.extend(UploadName::all_in(&row.text).into_iter().map(|name| (name, naming)));
+            let size = prost::Message::encoded_len(&row) + ROW_HEAD_BYTES;
+            if bytes + size > ROWS_BYTES_MAX {
+                bytes = 0;
+                std::mem::take(&mut batch)
+                    .into_iter()
+                    .try_for_each(|(forum, rows)| self.store_messages(forum, rows))?;
+            }
+            bytes += size;
+            batch.entry(forum).or_default().push(v1::MessageStored { forum_id: forum.get(), ..row });
+            anyhow::Ok(())
+        })?;
+        batch.into_iter().try_for_each(|(forum, rows)| self.store_messages(forum, rows))?;
+        // What a damaged database lacks may only be unreadable.
+        let mut deleted: BTreeMap<ForumId, Vec<u32>> = BTreeMap::new();
+        for (id, (forum, _)) in unseen.into_iter().filter(|_| database.damage.is_none()) {
+            deleted.entry(forum).or_default().push(id);
+        }
+        deleted.into_iter().try_for_each(|(forum, ids)| {
+            remove_messages(self.state, forum, &ids).map(|()| self.state.skip_records(0))
+        })
+    }
+
+    /// Repeats an erasure that the state does not know, and returns whether the user had an account. The hub finishes the job when it
+    /// starts. The databases have the messages as the first erasure left them.
+    fn erase(&mut self, user_id: u32) -> Result<bool> {
+        if self.state.tombstones().of_user(user_id).is_some() {
+            return Ok(false);
+        }
+        let job = v1::UserErasure {
+            user_id,
+            keep_messages: true,
+            through_record: 0,
+            at_s: self.state.now().seconds(),
+        };
+        store_entry(self.state, &Entry::of(Scope::GROUP, Value::Erasure(job)))?;
+        Ok(self.state.accounts().of_user(user_id).is_some())
+    }
+}

@@ -1,0 +1,57 @@
+//! Keeps a hub and a recovery from using a data folder that they would harm.
+
+use std::{fs::File, os::unix::fs::MetadataExt, path::Path};
+
+use anyhow::{Context, Result, bail, ensure};
+use loop_hub_recovery::advice::{RECOVER, is_alone};
+use loop_net::paths;
+use loop_proto::hub_folder::{LOG_FOLDER, SNAPSHOT_FOLDER};
+use loop_raft_store::log_store::disk::RealDir;
+
+use crate::config::HubConfig;
+
+/// Keeps hubs and other recoveries out of a data folder while it lives.
+pub struct Lock {
+    _folder: File,
+    _log: Option<RealDir>,
+}
+
+impl Lock {
+    /// Fails if the folder is in use, or is another user's.
+    pub fn take(data_dir: &Path) -> Result<Self> {
+        let shown = data_dir.display();
+        let folder = File::open(data_dir)
+            .map_err(|error| paths::explain(data_dir, &error))
+            .with_context(|| format!("cannot open the data folder {shown}"))?;
+        ensure!(
+            folder.metadata()?.uid() == rustix::process::geteuid().as_raw(),
+            "{shown} belongs to another user, who could not read the new files: run this as that user (`sudo -u loop-hub`)"
+        );
+        ensure!(folder.try_lock().is_ok(), "another recovery runs in {shown}");
+        let log = data_dir.join(LOG_FOLDER);
+        let log = match log.exists().then(|| RealDir::open(&log)).transpose() {
+            Err(error) if error.kind() == std::io::ErrorKind::ResourceBusy => {
+                bail!("a hub runs in {shown}: stop it first")
+            }
+            log => log?,
+        };
+        Ok(Self { _folder: folder, _log: log })
+    }
+}
+
+/// Fails if a hub that is alone has a snapshot and no log. It would go on from the snapshot, and give ids out again.
+pub fn check_has_log(config: &HubConfig) -> Result<()> {
+    let [log, snapshots] = [LOG_FOLDER, SNAPSHOT_FOLDER].map(|name| config.data_dir.join(name));
+    let is_empty = std::fs::read_dir(&log).map_or(!log.exists(), |mut items| items.next().is_none());
+    ensure!(
+        !(is_empty && snapshots.join("current.snapshot").exists() && is_alone(&config.consensus())),
+        "the Raft log in {} is missing. If it was moved, or its disk is not mounted, bring it back. Otherwise {RECOVER}",
+        log.display()
+    );
+    Ok(())
+}
+
+/// Fails while a recovery has exchanged only some of the folder's files.
+pub fn check_finished(data_dir: &Path) -> Result<()> {
+    loop_hub_recovery::check_finished(data_dir)
+}
