@@ -1,17 +1,16 @@
-//! Backups for other programs: `loop-hub recover` reads and restores them with hubctl's own code.
+//! Adapters that keep the released interface for backups working. The crate `loop-backup` does the work.
 
 use std::{
+    io,
     path::{Path, PathBuf},
-    time::Duration,
 };
 
-use loop_admin::{Admin, AdminError};
+use loop_admin::AdminError;
 
-pub use super::backup_folder::hash_of;
-use super::{backup_folder::verify_only, restore::Restore};
-
-/// The hub is on this machine, whose disk may be failing and slow.
-const ANSWER_WITHIN: Duration = Duration::from_secs(60);
+/// Returns the SHA-256 of a file, in hexadecimal digits.
+pub fn hash_of(path: &Path) -> io::Result<String> {
+    loop_backup::hash_of(path)
+}
 
 /// A finished backup. Only its list of contents is verified, so that the rest of a damaged one can be used.
 #[non_exhaustive]
@@ -44,19 +43,11 @@ pub struct ForumFile {
 impl Backup {
     /// Reads the list of contents.
     pub fn open(dir: &Path) -> Result<Self, AdminError> {
-        let (contents, _) = verify_only(dir, false, |_| false)?;
-        let forums_record = contents.forums.iter().map(|kept| kept.record).max().unwrap_or(0);
-        let forums = contents.forums.into_iter();
-        Ok(Self {
-            dir: dir.to_owned(),
-            group: contents.group,
-            begun_at_ms: contents.begun_at_ms,
-            forums_record,
-            last_record: forums_record.max(contents.ids.next_task.saturating_sub(1)),
-            forums: forums
-                .map(|kept| ForumFile { path: dir.join(kept.file), sha256: kept.sha256, record: kept.record })
-                .collect(),
-        })
+        let loop_backup::Backup { dir, group, begun_at_ms, forums_record, last_record, forums } =
+            loop_backup::Backup::open(dir)?;
+        let convert = |loop_backup::ForumFile { path, sha256, record }| ForumFile { path, sha256, record };
+        let forums = forums.into_iter().map(convert).collect();
+        Ok(Self { dir, group, begun_at_ms, forums_record, last_record, forums })
     }
 
     /// Does what `hubctl restore` does, through the hub at `host:port`. Returns what was left out.
@@ -66,7 +57,6 @@ impl Backup {
         token: String,
         now_ms: u64,
     ) -> Result<Option<String>, AdminError> {
-        let admin = Admin::new(&[hub], ANSWER_WITHIN)?.with_token(token.into())?;
-        Ok(Restore { dir: &self.dir, drill: false, now_ms, watched: false }.run(&admin).await?.problem())
+        loop_backup::Backup::open(&self.dir)?.restore(hub, token, now_ms).await
     }
 }

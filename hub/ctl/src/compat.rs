@@ -1,43 +1,51 @@
-//! `--compat`: the exit codes of earlier releases, for scripts that were written for them.
+//! Adapters that keep the released interface for imports working. The crate `loop-backup` does the work.
 
-use loop_admin::AdminError;
+use std::path::{Path, PathBuf};
 
-use super::{
-    args::{Command, Release},
-    subcommands::PeerCommand,
-};
+use loop_admin::{Admin, AdminError};
+use loop_backup::ImportReport;
+use loop_proto::v1;
+use serde::Serialize;
 
-/// The result that `release` gives where today's `command` fails with `error`.
-pub fn result_in(release: Release, command: &Command, error: AdminError) -> Result<(), AdminError> {
-    let is_format_1 = release == Release::Format1;
-    match (command, error) {
-        (Command::Peer(PeerCommand::Drain { watch: false, .. }), AdminError::Impossible(_)) => Ok(()),
-        (Command::Status, AdminError::Unwell(_) | AdminError::NotUrgent(_)) if is_format_1 => Ok(()),
-        (Command::Verify { .. }, AdminError::Impossible(_)) if is_format_1 => Ok(()),
-        (Command::Verify { .. }, AdminError::Unfinished(why)) if is_format_1 => Err(AdminError::Unequal(why)),
-        (_, error) => Err(error),
-    }
+use crate::view::progress;
+
+/// Hands over what the hubs do not have yet. If `watched` is set, a bar shows the progress.
+pub async fn import(admin: &Admin, file: &Path, watched: bool) -> Result<ImportedView, AdminError> {
+    loop_backup::import(admin, file, progress::in_percent(watched))
+        .await
+        .map(|report| ImportedView { report })
 }
 
-#[cfg(test)]
-mod tests {
-    use clap::Parser;
+/// What `hubctl import` shows.
+#[derive(Debug, Default, Serialize)]
+#[serde(transparent)]
+pub struct ImportedView {
+    report: ImportReport,
+}
 
-    use super::{super::args::Args, *};
-
-    fn exit_code(words: &str, error: fn(String) -> AdminError) -> u8 {
-        let args = Args::parse_from(words.split(' '));
-        let result = result_in(args.compat.unwrap(), &args.command, error(String::new()));
-        result.map_or_else(|error| error.exit_code(), |()| 0)
+impl ImportedView {
+    /// Returns how many forums the group had already.
+    pub fn forums_left_out(&self) -> u64 {
+        self.report.imported.as_ref().map_or(0, |totals| totals.forums_left_out)
     }
 
-    #[test]
-    fn exit_codes_follow_the_named_release() {
-        assert_eq!(exit_code("hubctl --compat e4db57e status", AdminError::Unwell), 0);
-        assert_eq!(exit_code("hubctl --compat 6f0cca18 status", AdminError::Unwell), 5);
-        assert_eq!(exit_code("hubctl --compat e4db57e verify f1", AdminError::Unfinished), 1);
-        assert_eq!(exit_code("hubctl --compat e4db57e verify f1", AdminError::Unequal), 1);
-        assert_eq!(exit_code("hubctl --compat 6f0cca18 peer drain p1", AdminError::Impossible), 0);
-        assert_eq!(exit_code("hubctl --compat 6f0cca18 peer drain p1 --watch", AdminError::Impossible), 7);
+    /// Says that nothing was handed over, because the file `progress` shows that the hubs have everything.
+    pub fn was_taken(progress: PathBuf) -> Self {
+        Self { report: ImportReport::was_taken(progress) }
+    }
+
+    /// Notes that a piece was taken. At most `remarks` texts about what was left out are kept.
+    pub fn add(&mut self, totals: v1::ImportTotals, left_out: String, remarks: usize) {
+        self.report.add(totals, left_out, remarks);
+    }
+
+    /// Notes that a forum was taken. At most `forums` are kept.
+    pub fn add_forum(&mut self, forum: Option<v1::ImportedForum>, forums: usize) {
+        self.report.add_forum(forum, forums);
+    }
+
+    /// Drops the list of forums, and keeps the totals.
+    pub fn without_forums(self) -> Self {
+        Self { report: ImportReport { forums: Vec::new(), ..self.report } }
     }
 }

@@ -21,7 +21,9 @@ use std::{
 
 use anyhow::{Context, Result, bail, ensure};
 use clap::Parser;
+use indicatif::{ProgressBar, ProgressStyle};
 use loop_admin::Admin;
+use loop_backup::Counter;
 use loop_net::{doctor::is_locked, private_file};
 use loop_proto::hub_folder::LOG_FOLDER;
 use loop_raft_store::log_store::disk;
@@ -103,7 +105,7 @@ async fn migrate(args: Args) -> Result<()> {
         return Ok(());
     }
     group::wait_for_peers(&admin, &history).await?;
-    loop_hubctl::import(&admin, &file, true).await?;
+    loop_backup::import(&admin, &file, progress_bar).await?;
     // Drafts change the digests, so a later attempt with the same group must not compare them again.
     let group_id = admin.status().await?.group().unwrap_or_default();
     let verified = args.work_dir.join(format!("verified-{group_id:016x}"));
@@ -117,6 +119,13 @@ async fn migrate(args: Args) -> Result<()> {
         .with_context(|| format!("cannot delete {}", args.work_dir.display()))?;
     println!("{contents}");
     Ok(())
+}
+
+/// Draws a bar if standard error is a terminal.
+fn progress_bar(step: &'static str, total: u64) -> Counter {
+    let style = ProgressStyle::with_template("{msg} {bar:30} {percent} % {eta}").expect("a valid template");
+    let bar = ProgressBar::new(total).with_style(style).with_message(step);
+    Counter::new(move |pieces| bar.inc(pieces))
 }
 
 /// Splits folders into those of hubs and those of peers.

@@ -8,6 +8,18 @@ use super::{
     BlockedView, View,
 };
 
+/// A message that was written.
+#[derive(Debug, Serialize)]
+pub struct Posted {
+    pub id: u32,
+}
+
+impl View for Posted {
+    fn text_within(&self, _now_ms: u64, _width: Width) -> String {
+        format!("message {} is written\n", self.id)
+    }
+}
+
 /// A peer was invited to a forum.
 #[derive(Debug, Serialize)]
 pub struct Invited {

@@ -267,6 +267,15 @@ mod tests {
     }
 
     #[test]
+    fn a_quoted_problem_is_left_out_if_its_hub_has_answered() {
+        let mut first = well();
+        first.health.as_mut().unwrap().problems =
+            vec!["h2 reports: no mail".into(), "h3 reports: no room".into()];
+        let text = told(&view(vec![Ok(first), Ok(v1::StatusReply { hub_id: 2, ..well() })]));
+        assert!(!text.contains("no mail") && text.contains("h3 reports: no room"), "{text}");
+    }
+
+    #[test]
     fn a_hub_that_is_cut_off_does_not_speak_for_the_group() {
         let mut alone = well();
         let health = alone.health.as_mut().unwrap();

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, UNIX_EPOCH};
 
-use loop_proto::{sites::Remaining, v1};
+use loop_proto::{sites::Remaining, v1, words::counted};
 use serde::Serialize;
 
 use super::{
@@ -34,9 +34,7 @@ impl ErasedView {
     /// What it is, as the object of a sentence.
     pub fn summary(&self) -> String {
         let report = &self.report;
-        let count = |number: u32, what: &str| {
-            (number > 0).then(|| format!("{number} {what}{}", if number == 1 { "" } else { "s" }))
-        };
+        let count = |number: u32, what: &str| (number > 0).then(|| counted(number, what));
         let at_least = if report.at_least { "at least " } else { "" };
         let messages = count(report.messages, "message").zip(count(report.forums, "forum"));
         let parts = [

@@ -3,15 +3,8 @@
 use loop_proto::v1;
 use serde::Serialize;
 
-use super::{
-    super::table::{Table, Width, clean},
-    super::titles::Titles,
-    View, ago, dash,
-    gap::GapView,
-    long, more,
-    shape::peers,
-    some, stage,
-};
+use super::{View, ago, dash, gap::GapView, long, more, named::Titles, shape::peers, some, stage};
+use crate::table::{Table, Width, clean};
 
 view! {
     #[derive(Debug, Serialize)]

@@ -1,18 +1,14 @@
 //! The group of hubs, and the numbers it gives next.
 
 use loop_admin::AdminError;
+use loop_backup::NextIds;
 use loop_proto::v1;
 use serde::Serialize;
 
 use super::{
-    super::table::{Table, Width},
-    View,
-    health::HealthView,
-    memory::MemoryView,
-    overview::three_answers,
-    size,
-    storage::StorageView,
+    View, health::HealthView, memory::MemoryView, overview::three_answers, size, storage::StorageView,
 };
+use crate::table::{Table, Width};
 
 view! {
     #[derive(Debug, Serialize)]
@@ -236,18 +232,7 @@ impl View for StatusView {
     }
 }
 
-view! {
-    #[derive(Debug, Default, Serialize)]
-    pub struct IdsView from ids: v1::IdsReply {
-        next_message: u64 = ids.next_message_id,
-        message_limit: u64 = ids.message_id_limit,
-        next_task: u64 = ids.next_task_id,
-        next_user: u64 = ids.next_user_id,
-        next_forum: u64 = ids.next_forum_id,
-    }
-}
-
-impl View for IdsView {
+impl View for NextIds {
     fn text_within(&self, _now_ms: u64, _width: Width) -> String {
         let used = match self.message_limit {
             0 => String::new(),
@@ -403,7 +388,7 @@ mod tests {
     fn the_share_of_message_ids_used_is_shown_and_cannot_overflow() {
         let ids =
             v1::IdsReply { next_message_id: u64::MAX, message_id_limit: u64::MAX, ..Default::default() };
-        assert!(IdsView::from(ids).text(0).contains("100 % of"));
-        assert!(IdsView::from(v1::IdsReply::default()).text(0).contains("next message  m0\n"));
+        assert!(NextIds::from(ids).text(0).contains("100 % of"));
+        assert!(NextIds::from(v1::IdsReply::default()).text(0).contains("next message  m0\n"));
     }
 }

@@ -35,9 +35,11 @@ mod named;
 mod overview;
 mod peers;
 mod plan;
+pub mod progress;
 mod projection;
 mod qr;
 mod realtime;
+mod reclaimed;
 mod restored;
 mod said;
 mod shape;
@@ -50,14 +52,12 @@ mod verify;
 
 pub use accounts::{AccountRemoved, AccountView, AccountsView};
 pub use archive::{ArchiveView, DiscardedView, DrillView, DrilledCopy, RecoveryKeyView};
-pub use backup::{BackupView, FilesKept, Kept, Missing, Verification};
 pub use blocked::{BlockedView, Lacking};
 pub use bounds::BoundsView;
 pub use changed::{
-    ForumClosed, HubRemoved, Invited, OwnerChanged, PasswordReset, PeerChanged, PeerTrusted, ReplicasChanged,
-    WritersChanged, sole_copies_text,
+    ForumClosed, HubRemoved, Invited, OwnerChanged, PasswordReset, PeerChanged, PeerTrusted, Posted,
+    ReplicasChanged, WritersChanged, sole_copies_text,
 };
-pub use check::CheckView;
 pub use clock::ClockView;
 pub use confinement::ConfinementView;
 pub use content::{Change, ContentView, DownloadsView, PublishedView, RemovedView};
@@ -69,19 +69,18 @@ pub use events::{EventView, EventsView, Scene};
 pub use evidence::EvidenceView;
 pub use forums::{ForumView, ForumsView};
 pub use gap::{GapView, LossAccepted};
-pub use group::{HubsView, IdsView, StatusView};
-pub use imported::ImportedView;
+pub use group::{HubsView, StatusView};
 pub use invitations::{InvitationsView, declined};
 pub use join_codes::{CodeRevoked, HubInviteView, InviteView, JoinCodesView};
 pub use limits::LimitsView;
 pub use migrations::{MigrationsView, ended};
-pub use named::Named;
+pub use named::{Named, Titles};
 pub use overview::LoginLinkView;
 pub use peers::{PeerDetailsView, PeersView};
 pub use plan::{PlanCarriedOut, PlanView};
 pub use projection::{ProjectionRebuilt, ProjectionVerified, ProjectionView};
 pub use realtime::{RealtimeConnectionsView, RealtimeUsersView};
-pub use restored::{Compared, RestoredView};
+pub use reclaimed::ReclaimedView;
 pub use said::SaidView;
 pub use shape::View;
 pub use sites::{SiteList, SiteView};

@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use super::{
-    super::{names::Names, table::Width, titles::Titles},
-    View,
-};
+use super::View;
+use crate::{names::Names, table::Width};
 
 /// Names shown below one table.
 const NAMES_SHOWN: usize = 40;
+
+/// Titles by forum id, safe to print.
+pub type Titles = BTreeMap<u32, String>;
 
 /// A view, and the names of the peers in it.
 #[derive(Debug, Serialize)]

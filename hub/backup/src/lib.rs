@@ -1,0 +1,33 @@
+//! Copies a running server into a folder, and merges such a copy into a server. Both work through the operators' API.
+//!
+//! `folder` defines a backup on disk, and `make` writes one. `import` hands data to the hubs in pieces. `restore` reads a
+//! backup and imports it. Each job tells a [`Progress`] callback how far it is, and returns a report for the caller to show.
+//!
+//! The crate is internal: `hubctl`, `loop-hub recover` and `loop-migrate` use it.
+
+#![doc(hidden)]
+
+mod check;
+mod finished;
+mod folder;
+mod import;
+mod make;
+mod progress;
+mod restore;
+
+pub use check::{BadCopy, CheckReport, LostMessages, check};
+pub use finished::{Backup, ForumFile};
+pub use folder::{NextIds, Verification, hash_of, unreadable};
+pub use import::{
+    REMARKS_MAX, import, patiently,
+    report::{ImportReport, Taken, Totals},
+};
+pub use make::{
+    NewBackup,
+    report::{BackupReport, FilesKept},
+};
+pub use progress::{Counter, Progress, log_progress};
+pub use restore::{
+    Restore,
+    report::{Compared, RestoreReport},
+};

@@ -1,0 +1,453 @@
+//! `hubctl backup`: a copy of every forum and file in a folder, made while people write.
+//!
+//! The files of forums are what `loop-peer export` writes and `loop-peer import` reads. Never looks into one.
+
+pub mod files;
+pub mod report;
+
+use std::{
+    collections::BTreeSet,
+    fs::{self, DirBuilder, File, OpenOptions},
+    io::{self, Write},
+    os::unix::fs::{DirBuilderExt, OpenOptionsExt},
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use data_encoding::HEXLOWER;
+use futures::{StreamExt, TryStreamExt, stream};
+use loop_admin::{Admin, AdminError};
+use loop_net::private_file;
+use loop_proto::{
+    import_file::{ImportWriter, PEOPLE},
+    sites::Scope,
+    v1::site_entry::Value,
+    v1::{self, import_part::Kind as Part},
+};
+use sha2::{Digest, Sha256};
+use tokio::time::sleep;
+
+use self::{
+    files::FileBackup,
+    report::{BackupReport, Missing},
+};
+use crate::{
+    folder::{CONTENTS, Kept, NextIds, Previous, SESSIONS, SUMS, TOMBSTONES, Verification, index::INDEX},
+    import::batch::Batch,
+    progress::Progress,
+};
+
+/// Copies made at once. A peer gives four.
+const AT_ONCE: usize = 3;
+/// How often hubs are asked for something before it is given up, and how long it is waited between.
+const TRIES: u32 = 3;
+const AGAIN_AFTER: Duration = Duration::from_secs(2);
+
+/// What is to be done.
+pub struct NewBackup<'a> {
+    /// Where to. New or empty.
+    pub dir: &'a Path,
+    /// Whether to copy what the asked hub has, because most others are lost.
+    pub without_majority: bool,
+    /// Unix time when it was begun, milliseconds.
+    pub now_ms: u64,
+    /// The callback that hears of each long step.
+    pub progress: Progress,
+}
+
+/// What came of one forum.
+enum Made {
+    Kept(Kept),
+    /// The previous backup had it as it is.
+    Linked(Kept),
+    Missing(Missing),
+    /// It was closed meanwhile.
+    Closed,
+}
+
+/// Why there is no copy.
+enum Trouble {
+    /// It cannot be written here.
+    Here(AdminError),
+    /// Nobody gives it.
+    There(AdminError),
+}
+
+impl NewBackup<'_> {
+    /// Does it; what came of it.
+    pub async fn run(&self, admin: &Admin) -> Result<BackupReport, AdminError> {
+        make_folder(self.dir)?;
+        let group = group_of(admin, self.without_majority).await?;
+        let previous = group.and_then(|group| Previous::beside(self.dir, group));
+        // A hub answers this only once it has all that was acknowledged, so no forum below looks unchanged that is not.
+        let is_current = !self.without_majority && FileBackup::published(admin, false).await.is_ok();
+        let (forums, _) = admin.forums(None, u32::MAX).await?;
+        let mut report = self.copy_forums(admin, &forums, previous.as_ref().filter(|_| is_current)).await?;
+        // After the copies: no forum is without a password or an image that it got meanwhile, and no number in them is above these.
+        let sites = patiently(async || admin.site_entries().await).await?;
+        let (accounts, forums) = patiently(async || admin.for_backup().await).await?;
+        self.drop_closed(&mut report, &forums);
+        // After the accounts, so that no session is from before its account's password.
+        let sessions = patiently(async || admin.sessions().await).await?;
+        let tombstones = patiently(async || admin.tombstones().await).await?;
+        let bounds = patiently(async || admin.bounds().await).await?.into_iter();
+        report.bounds = bounds
+            .filter(|bound| bound.value != bound.at_first)
+            .map(|bound| (bound.name, bound.value))
+            .collect();
+        report.ids = NextIds::from(patiently(async || admin.ids().await).await?);
+        let published = patiently(async || FileBackup::published(admin, self.without_majority).await).await;
+        let images = patiently(async || FileBackup::images(admin, &forums).await).await;
+        let mut entries = Vec::new();
+        for (what, listed) in [("published files", published), ("images", images)] {
+            match listed {
+                Ok(listed) => entries.extend(listed),
+                Err(error) => report.lacks.push(format!(
+                    "there are no {what} in it, because no hub has listed them: {}",
+                    in_a_line(&error)
+                )),
+            }
+        }
+        let files = FileBackup { dir: self.dir, previous: previous.as_ref(), progress: self.progress };
+        let (files, index, sums) =
+            files.save(admin, entries).await.map_err(|error| unwritable(self.dir, &error))?;
+        (report.group, report.accounts, report.files) = (group, accounts.len(), files);
+        report.previous = previous.map(|previous| previous.dir.display().to_string());
+        report.sessions = sessions.as_ref().map(Vec::len);
+        report.note_lacks();
+        let concluded = people(accounts, forums, sites).and_then(|people| {
+            let sessions = visitors(sessions.unwrap_or_default())?;
+            let tombstones = file_of(tombstones.into_iter().map(Part::Tombstones))?;
+            let files =
+                [(SESSIONS, &sessions[..]), (TOMBSTONES, &tombstones), (PEOPLE, &people), (INDEX, &index)];
+            self.conclude(&report, files, sums)
+        });
+        concluded.map_err(|error| unwritable(self.dir, &error))?;
+        Ok(report)
+    }
+
+    /// Takes out the forums that the hubs no longer list. Their passwords are not known, so they would be restored without.
+    fn drop_closed(&self, report: &mut BackupReport, listed: &[v1::ForumInfo]) {
+        let listed: BTreeSet<u32> = listed.iter().map(|forum| forum.forum_id).collect();
+        for kept in report.forums.extract_if(.., |kept| !listed.contains(&kept.forum)) {
+            // No checksum names it, so no restore reads it.
+            let _ = fs::remove_file(self.dir.join(&kept.file));
+            let why = "the hub that answered last does not know it".to_owned();
+            report.missing.extend(self.without_majority.then_some(Missing { forum: kept.forum, why }));
+        }
+    }
+
+    async fn copy_forums(
+        &self,
+        admin: &Admin,
+        forums: &[v1::ForumInfo],
+        previous: Option<&Previous>,
+    ) -> Result<BackupReport, AdminError> {
+        let done = (self.progress)("copying forums", forums.len() as u64);
+        let copies = stream::iter(forums).map(async |forum| {
+            let linked = previous
+                .filter(|_| forum.gap.is_none())
+                .and_then(|previous| previous.link_forum(forum.forum_id, forum.newest_record, self.dir));
+            let made = match linked {
+                Some(kept) => Ok(Made::Linked(kept)),
+                None => self.keep(admin, forum.forum_id).await,
+            };
+            done.add(1);
+            made
+        });
+        let made: Vec<Made> = copies.buffer_unordered(AT_ONCE).try_collect().await?;
+        drop(done);
+        let mut report = BackupReport {
+            folder: self.dir.display().to_string(),
+            begun_at_ms: self.now_ms,
+            with_gap: forums.iter().filter(|forum| forum.gap.is_some()).map(|forum| forum.forum_id).collect(),
+            ..BackupReport::default()
+        };
+        for one in made {
+            report.forums_unchanged += usize::from(matches!(one, Made::Linked(_)));
+            match one {
+                Made::Kept(one) | Made::Linked(one) => report.forums.push(one),
+                Made::Missing(one) => report.missing.push(one),
+                Made::Closed => {}
+            }
+        }
+        report.forums.sort_by_key(|kept| kept.forum);
+        report.missing.sort_by_key(|missing| missing.forum);
+        Ok(report)
+    }
+
+    async fn keep(&self, admin: &Admin, forum: u32) -> Result<Made, AdminError> {
+        let (mut tries, mut damaged) = (0, None);
+        let made = loop {
+            tries += 1;
+            match self.copy(admin, forum).await {
+                Ok(kept) if kept.verification == Verification::Damaged && tries < TRIES => {
+                    damaged = Some(kept);
+                    // Each copy may have damage of its own. If this fails, the next attempt still gets another peer's.
+                    if !self.without_majority {
+                        let _ = admin.check_forum(forum, true).await;
+                    }
+                }
+                Ok(kept) => break Made::Kept(kept),
+                Err(Trouble::Here(error)) => return Err(error),
+                Err(Trouble::There(error)) if self.was_closed(&error) => break Made::Closed,
+                Err(Trouble::There(error)) if tries == TRIES => {
+                    break damaged.map_or_else(
+                        || Made::Missing(Missing { forum, why: in_a_line(&error) }),
+                        Made::Kept,
+                    );
+                }
+                Err(Trouble::There(_)) => sleep(AGAIN_AFTER).await,
+            }
+        };
+        // There is one only if the last attempt broke off.
+        let _ = fs::remove_file(self.part(forum));
+        if matches!(made, Made::Closed) {
+            let _ = fs::remove_file(self.part(forum).with_extension(""));
+        }
+        Ok(made)
+    }
+
+    /// Whether a forum of which there is no copy is gone. Without a majority none can be closed: the hub that was asked knows less than
+    /// the one that has listed it.
+    fn was_closed(&self, error: &AdminError) -> bool {
+        !self.without_majority && matches!(error, AdminError::NotFound(_))
+    }
+
+    /// Where a copy is until it is whole.
+    fn part(&self, forum: u32) -> PathBuf {
+        self.dir.join(format!("forum-{forum}.sql.part"))
+    }
+
+    async fn copy(&self, admin: &Admin, forum: u32) -> Result<Kept, Trouble> {
+        let mut copy = admin.copy_forum(forum, self.without_majority).await.map_err(Trouble::There)?;
+        let name = format!("forum-{forum}.sql");
+        let (part, whole) = (self.part(forum), self.dir.join(&name));
+        let here = |error: io::Error| Trouble::Here(unwritable(&part, &error));
+        let mut file = create(&part).map_err(here)?;
+        let (mut hash, mut bytes) = (Sha256::new(), 0);
+        let verification = loop {
+            let data = match copy.next().await {
+                Ok(Some(data)) => data,
+                Ok(None) if copy.is_verified() => break Verification::Fingerprints,
+                Ok(None) if self.without_majority => break Verification::Unverified,
+                Ok(None) => break compare_with_others(admin, &mut copy.header).await,
+                Err(AdminError::Unequal(_)) => break Verification::Damaged,
+                Err(error) => return Err(Trouble::There(error)),
+            };
+            file.write_all(&data).map_err(here)?;
+            hash.update(&data);
+            bytes += data.len() as u64;
+        };
+        let (header, sha256) = (&copy.header, hash.finalize());
+        if bytes != header.bytes || sha256[..] != header.sha256[..] {
+            let why = "what has come is not what was promised".to_owned();
+            return Err(Trouble::There(AdminError::Unfinished(why)));
+        }
+        // The whole folder is synced once, after the images and before the checksums.
+        fs::rename(&part, &whole).map_err(here)?;
+        Ok(Kept {
+            forum,
+            file: name,
+            bytes,
+            sha256: HEXLOWER.encode(&sha256[..]),
+            messages: header.restored.unwrap_or(header.messages),
+            record: header.cursor,
+            digest: HEXLOWER.encode(&header.digest),
+            verification,
+        })
+    }
+
+    /// Writes down what there is. A folder without that is of a backup that was interrupted.
+    fn conclude(&self, report: &BackupReport, files: [(&str, &[u8]); 4], mut sums: String) -> io::Result<()> {
+        let contents = serde_json::to_string_pretty(report)? + "\n";
+        sums.extend(report.forums.iter().map(|kept| format!("{}  {}\n", kept.sha256, kept.file)));
+        for (name, content) in files.into_iter().chain([(CONTENTS, contents.as_bytes())]) {
+            private_file::replace(&self.dir.join(name), content)?;
+            sums.push_str(&format!("{}  {name}\n", HEXLOWER.encode(&Sha256::digest(content)[..])));
+        }
+        private_file::replace(&self.dir.join(SUMS), sums.as_bytes())
+    }
+}
+
+/// Compares a copy that fingerprints do not cover with the forum's replicas.
+async fn compare_with_others(admin: &Admin, header: &mut v1::CheckpointHeader) -> Verification {
+    let forum = admin.forum(v1::show_forum_request::Which::ForumId(header.forum_id)).await;
+    let is_outdated = !forum.is_ok_and(|forum| forum.newest_record <= header.cursor);
+    let Ok(reply) = admin.verify_forum(header.forum_id).await else { return Verification::Unverified };
+    let digests: Vec<_> =
+        reply.replicas.iter().map(|copy| &copy.digest).filter(|digest| !digest.is_empty()).collect();
+    let equal = digests.iter().filter(|digest| ***digest == header.digest).count();
+    if equal > 1 && equal * 2 > digests.len() {
+        // The comparison is itself a record, which must not make the forum look changed to the next backup.
+        header.cursor = reply.record_id;
+        return Verification::Compared;
+    }
+    // Replicas that agree with one another may have got a message since the copy was made.
+    if digests.iter().all(|digest| *digest == if is_outdated { digests[0] } else { &header.digest }) {
+        Verification::Unverified
+    } else {
+        Verification::Damaged
+    }
+}
+
+/// Asks again if nobody answers: what was copied before is of no use without this.
+async fn patiently<T>(ask: impl AsyncFn() -> Result<T, AdminError>) -> Result<T, AdminError> {
+    for _ in 1..TRIES {
+        match ask().await {
+            Err(AdminError::Unreachable { .. }) => sleep(AGAIN_AFTER).await,
+            done => return done,
+        }
+    }
+    ask().await
+}
+
+/// What only hubs know of people, as the pieces by which they get it back.
+fn people(
+    accounts: Vec<v1::AccountInfo>,
+    forums: Vec<v1::ForumInfo>,
+    sites: Vec<v1::SiteEntries>,
+) -> io::Result<Vec<u8>> {
+    let mut parts = ImportWriter::new(Vec::new())?;
+    let mut add = |part| parts.part(&v1::ImportPart { kind: Some(part) });
+    let is_confined = |entry: &v1::SiteEntry| match &entry.value {
+        Some(Value::Confinement(record)) => record.confined && entry.scope != Scope::GROUP.0[..],
+        // An earlier release would restore it as a public chat.
+        Some(Value::Site(site)) => site.desk,
+        _ => false,
+    };
+    if sites.iter().flat_map(|sites| &sites.entries).any(is_confined) {
+        add(Part::HasConfined(true))?;
+    }
+    for account in accounts {
+        let v1::AccountInfo { user_id, email, password_hash, confirmed, name, opened_at_ms, .. } = account;
+        add(Part::Account(v1::ImportAccount {
+            user_id,
+            email,
+            password_hash,
+            confirmed,
+            name,
+            opened_at_ms,
+        }))?;
+    }
+    for forum in forums {
+        let Some(v1::ForumPeople { owner, has_password, password_hash, .. }) = forum.people else { continue };
+        if owner == 0 && !has_password {
+            continue;
+        }
+        let password_hash = has_password.then_some(password_hash);
+        let row = Some(v1::ForumStored { password_hash, ..Default::default() });
+        add(Part::Forum(v1::ImportForum { key: forum.key, row }))?;
+        if owner > 0 {
+            add(Part::Owner(owner))?;
+        }
+    }
+    sites.into_iter().try_for_each(|sites| add(Part::Sites(sites)).map(drop))?;
+    parts.end()
+}
+
+/// The sessions, as the pieces by which hubs get them back.
+fn visitors(sessions: Vec<v1::SessionRecord>) -> io::Result<Vec<u8>> {
+    let mut batch = Batch::default();
+    let mut full: Vec<_> = sessions.into_iter().filter_map(|session| batch.add(session)).collect();
+    full.extend(batch.take());
+    file_of(full.into_iter().map(|sessions| Part::Visitors(v1::StoreSessions { sessions })))
+}
+
+fn file_of(parts: impl Iterator<Item = Part>) -> io::Result<Vec<u8>> {
+    let mut file = ImportWriter::new(Vec::new())?;
+    for part in parts {
+        file.part(&v1::ImportPart { kind: Some(part) })?;
+    }
+    file.end()
+}
+
+/// A folder of the operator's own. What is in one already is not to be mixed with this.
+fn make_folder(dir: &Path) -> Result<(), AdminError> {
+    let made = DirBuilder::new().recursive(true).mode(0o700).create(dir);
+    let first = made.and_then(|()| fs::read_dir(dir)).map_err(|error| unwritable(dir, &error))?.next();
+    match first {
+        None => Ok(()),
+        Some(_) => Err(AdminError::Usage(format!(
+            "there is something in {} already: name a folder that is new, for each backup another",
+            dir.display()
+        ))),
+    }
+}
+
+/// An empty file that only its owner may read: everything is in it that was said.
+fn create(path: &Path) -> io::Result<File> {
+    OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(path)
+}
+
+fn unwritable(path: &Path, error: &io::Error) -> AdminError {
+    AdminError::Usage(format!("cannot write {}: {error}", path.display()))
+}
+
+fn in_a_line(error: &AdminError) -> String {
+    match error {
+        AdminError::Unreachable { tried } => {
+            tried.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ")
+        }
+        _ => error.to_string(),
+    }
+}
+
+/// A new group gets its id within a second. Only by that id does a restore know what the group has deleted since.
+async fn group_of(admin: &Admin, without_majority: bool) -> Result<Option<u64>, AdminError> {
+    for _ in 0..10 {
+        let status = admin.status().await?;
+        // It would pass for a complete backup, and take the place of real ones in a rotation.
+        if !without_majority && status.health.as_ref().is_some_and(|health| health.awaits_restore) {
+            let why = "no backup was made, because this server awaits a restore: see `hubctl status`";
+            return Err(AdminError::Impossible(why.to_owned()));
+        }
+        if let Some(group) = status.group() {
+            return Ok(Some(group));
+        }
+        sleep(Duration::from_millis(200)).await;
+    }
+    Ok(None)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+
+    use super::*;
+
+    #[test]
+    fn without_a_majority_a_forum_that_a_hub_does_not_know_is_missing_and_not_closed() {
+        let was_closed = |without_majority| {
+            let backup =
+                NewBackup { dir: Path::new(""), without_majority, now_ms: 0, progress: crate::log_progress };
+            backup.was_closed(&AdminError::NotFound("f12".into()))
+        };
+        assert!(was_closed(false) && !was_closed(true));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn hubs_that_are_away_for_a_moment_do_not_spoil_what_was_copied() {
+        let asked = Cell::new(0);
+        let answers_at_last = async || {
+            asked.set(asked.get() + 1);
+            if asked.get() < TRIES { Err(AdminError::Unreachable { tried: Vec::new() }) } else { Ok(7) }
+        };
+        assert_eq!(patiently(answers_at_last).await.unwrap(), 7);
+        let refuses = async || Err::<(), _>(AdminError::NotFound(String::new()));
+        assert_eq!(patiently(refuses).await.unwrap_err().exit_code(), 4);
+    }
+
+    #[test]
+    fn a_backup_goes_into_a_folder_of_its_own() {
+        let outer = tempfile::tempdir().unwrap();
+        let dir = outer.path().join("new/one");
+        make_folder(&dir).unwrap();
+        make_folder(&dir).unwrap();
+        create(&dir.join("forum-1.sql.part")).unwrap();
+        let told = make_folder(&dir).unwrap_err();
+        assert!(told.exit_code() == 2 && told.to_string().contains("is new"), "{told}");
+        let told = make_folder(&dir.join("forum-1.sql.part")).unwrap_err();
+        assert!(told.to_string().contains("cannot write"), "{told}");
+    }
+}

@@ -1,0 +1,164 @@
+//! `hubctl restore`: makes a backup part of a group, in the order in which each part needs the one before.
+
+mod bounds;
+mod drill;
+mod files;
+mod later;
+mod reader;
+pub mod report;
+mod sender;
+
+use std::{collections::BTreeSet, path::Path, sync::Arc};
+
+use bytes::Bytes;
+use loop_admin::{Admin, AdminError};
+use loop_proto::v1;
+use tokio::time::Instant;
+
+use self::{
+    files::FileRestore,
+    later::{ForumAccess, Side},
+    reader::BackupReader,
+    report::RestoreReport,
+    sender::Sender,
+};
+use crate::{
+    check::{CheckReport, check},
+    folder::index::read_index,
+    import::group,
+    progress::Progress,
+};
+
+/// How many of the differences a refusal names.
+const CONFLICTS_SHOWN: usize = 10;
+
+/// What is to be done.
+pub struct Restore<'a> {
+    /// The backup.
+    pub dir: &'a Path,
+    /// Whether all is compared afterwards.
+    pub drill: bool,
+    /// Unix time when it was begun, milliseconds.
+    pub now_ms: u64,
+    /// The callback that hears of each long step.
+    pub progress: Progress,
+}
+
+impl Restore<'_> {
+    /// Does it; what came of it.
+    pub async fn run(&self, admin: &Admin) -> Result<RestoreReport, AdminError> {
+        let begun = Instant::now();
+        // What comes first may take long.
+        let own = group(admin).await?;
+        let backup = Arc::new(BackupReader::open(self.dir, self.progress)?);
+        if backup.has_confinement() {
+            // Hubs of an earlier release would leave open what is confined.
+            let action = Some(v1::site_request::Action::ShowConfinement(v1::NoArguments {}));
+            admin.site(v1::SiteRequest { action, ..Default::default() }).await.map_err(|error| match error {
+                AdminError::Refused { .. } => AdminError::Impossible(format!("these hubs do not know confined forums or support desks ({error}): upgrade them first. Nothing was restored")),
+                error => error,
+            })?;
+        }
+        if backup.has_entry(|value| {
+            matches!(value, v1::site_entry::Value::Device(_) | v1::site_entry::Value::Paper(_))
+        }) {
+            // Hubs of an earlier release would drop the bans without a word.
+            let list = v1::DevicesRequest { action: v1::DeviceAction::List.into(), ..Default::default() };
+            admin.devices(list).await?;
+        }
+        let (index, is_own) = (read_index(self.dir)?, backup.group == Some(own));
+        let (has_files, index) = (index.is_some(), index.unwrap_or_default());
+        let mut sender = Sender::new(admin, &backup, self.drill)?;
+        let withdrawal = self.follow(admin, &backup, sender.survey(backup.head).await?).await?;
+        let (damage, intact) = self.find_damage(admin).await?;
+        let files = FileRestore::new(admin, self.dir, &index, &damage.lost_files, self.progress).await?;
+
+        sender.begin(&backup, withdrawal).await?;
+        let (first, is_repeated) = (sender.first_state(), sender.is_repeated());
+        // Bounds that the group has had before were changed on purpose.
+        let here = if is_own || is_repeated { Vec::new() } else { admin.bounds().await? };
+        let (mut before, mut after) = bounds::changes(&backup.bounds, here);
+        // A lower bound has room for the backup alone, and cannot be set once more is kept.
+        if admin.status().await?.forums == 0 {
+            before.append(&mut after);
+        }
+        let mut refused = bounds::set(admin, before).await?;
+        sender.send_all(&backup, &files, &intact, self.progress).await?;
+        let images = if has_files { Some(files.other_images(admin, &first).await?) } else { None };
+        files.published(admin).await?;
+        refused.extend(bounds::set(admin, after).await?);
+        let (mut imported, sessions) = sender.end().await?;
+
+        if sessions > 0 && !is_own {
+            refused.push(format!("{sessions} sessions, because hubs of an earlier release cannot take them"));
+        }
+        if is_repeated && !is_own {
+            imported.note_if_nothing_was_missing();
+        }
+        let still_damaged = if damage.lost() > 0 { check(admin, self.progress).await?.lost() } else { 0 };
+        let took_s = begun.elapsed().as_secs();
+        let published = has_files.then(|| index.iter().filter(|entry| entry.image.is_none()).count());
+        let compared = match self.drill {
+            true => {
+                Some(drill::compare(admin, (self.dir, &backup, index), self.now_ms, self.progress).await?)
+            }
+            false => None,
+        };
+        let lacks = backup.lacks.clone();
+        Ok(RestoreReport { imported, images, published, lacks, refused, still_damaged, took_s, compared })
+    }
+
+    /// Refuses a later backup that cannot be merged with an earlier one. Returns what the group must give up for it.
+    async fn follow(
+        &self,
+        admin: &Admin,
+        backup: &BackupReader,
+        survey: v1::ImportReply,
+    ) -> Result<v1::Withdrawal, AdminError> {
+        if survey.earlier.is_empty() {
+            return Ok(v1::Withdrawal::default());
+        }
+        let ((accounts, forums), restored) =
+            (admin.for_backup().await?, BTreeSet::from_iter(survey.restored_forums));
+        let forums = forums.into_iter().filter(|forum| restored.contains(&forum.forum_id)).map(|forum| {
+            let v1::ForumPeople { owner, has_password, .. } = forum.people.unwrap_or_default();
+            (forum.key, ForumAccess { id: forum.forum_id, owner, has_password })
+        });
+        let here = Side {
+            forums: forums.collect(),
+            entries: admin.site_entries().await?.into_iter().flat_map(|page| page.entries).collect(),
+            accounts: accounts.into_iter().map(|account| (account.email, account.user_id)).collect(),
+            sessions: admin
+                .sessions()
+                .await?
+                .into_iter()
+                .flatten()
+                // No backup can have those that began after it.
+                .filter(|one| one.created_at_s <= backup.made_at_ms / 1000)
+                .map(|one| (one.id, one.user_id))
+                .collect(),
+            ..Side::default()
+        };
+        later::compare(&here, &backup.side(), &survey.earlier, self.now_ms / 1000).map_err(|conflicts| {
+            AdminError::Unequal(format!(
+                "an earlier backup was restored here, and this one cannot be merged with it. They differ in: {}. Nothing was \
+                 restored. Start anew: restore only this backup, into a new server with an empty data folder and --await-restore. \
+                 That one will lack what was written here since",
+                Vec::from_iter(conflicts.into_iter().take(CONFLICTS_SHOWN)).join("; ")
+            ))
+        })
+    }
+
+    /// Checks what the group has, which costs nothing in a new one. Also returns the keys of the forums that need no repair.
+    async fn find_damage(&self, admin: &Admin) -> Result<(CheckReport, BTreeSet<Bytes>), AdminError> {
+        let found = if admin.can_check().await? {
+            check(admin, self.progress).await?
+        } else {
+            CheckReport::default()
+        };
+        let (forums, _) = admin.forums(None, u32::MAX).await?;
+        let intact = forums.into_iter().filter(|forum| found.intact.contains(&forum.forum_id));
+        let intact = intact.map(|forum| forum.key).collect();
+        Ok((found, intact))
+    }
+}

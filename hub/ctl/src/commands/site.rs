@@ -1,0 +1,241 @@
+//! `hubctl site`: turns each command into a request of `sites.proto`.
+
+use std::io::{Read, Write};
+
+use loop_admin::AdminError;
+use loop_proto::v1::{self, ListPage, NoArguments, site_request::Action};
+
+use super::environment::Run;
+use crate::{
+    args::site::{BanUser, SetSite, SiteCommand, SiteUser},
+    table::clean,
+    view::{SiteList, SiteView},
+};
+
+/// The feature level from which on sites can be support desks.
+const DESKS_LEVEL: u32 = 24;
+
+impl<I: Read, O: Write, E: Write> Run<I, O, E> {
+    pub(super) async fn site(&mut self, command: &SiteCommand) -> Result<(), AdminError> {
+        use SiteCommand as C;
+        let address = |email: &String| v1::AccountAddress { email: email.clone() };
+        let item = |id: &String| v1::InboxItemId { id: id.clone() };
+        let (site, forum, action) = match command {
+            C::List => {
+                return self.list_of_site("", Action::ListSites, |all| SiteList::Sites(all.sites)).await;
+            }
+            C::Forums(site) => {
+                return self
+                    .list_of_site(&site.id, Action::ListForums, |all| SiteList::Forums(all.forums))
+                    .await;
+            }
+            C::Inbox(site) => {
+                return self
+                    .list_of_site(&site.id, Action::ListInbox, |all| SiteList::Inbox(all.inbox))
+                    .await;
+            }
+            C::Bans(site) => {
+                return self.list_of_site(&site.id, Action::ListBans, |all| SiteList::Bans(all.bans)).await;
+            }
+            C::Log(site) => {
+                return self.list_of_site(&site.id, Action::ListLog, |all| SiteList::Log(all.log)).await;
+            }
+            C::Enable => return self.site_policy((Some(true), None, None), None).await,
+            C::Policy { enabled, creators, sites_only, privacy_url } => {
+                return self
+                    .site_policy((*enabled, creators.clone(), *sites_only), privacy_url.clone())
+                    .await;
+            }
+            C::Create { name, owner, origins, confined, members_only, desk } => {
+                self.check_kind(*desk).await?;
+                let confinement = self.new_confinement(*confined, *members_only).await?;
+                let (name, origins, owner_email) = (name.clone(), origins.clone(), owner.clone());
+                let site = v1::CreateSite { name, origins, owner_email, confinement, desk: *desk };
+                (&String::new(), "", Action::Create(site))
+            }
+            C::Show(site) => (&site.id, "", Action::Show(NoArguments {})),
+            C::Set(set) => (&set.site, "", Action::Configure(self.site_settings(set.clone()).await?)),
+            C::Transfer(to) => (&to.site, "", Action::Transfer(address(&to.email))),
+            C::AddModerator(who) => (&who.site, "", Action::AddModerator(address(&who.email))),
+            C::Invite(site) => (&site.id, "", Action::InviteModerator(NoArguments {})),
+            C::RemoveModerator(who) => {
+                (&who.site, "", Action::RemoveModerator(v1::SiteUser { user_id: who.user }))
+            }
+            C::AddForum(forum) => (&forum.site, forum.name.as_str(), Action::AddForum(NoArguments {})),
+            C::RemoveForum(forum) => (&forum.site, forum.name.as_str(), Action::RemoveForum(NoArguments {})),
+            C::Approve(held) => (&held.site, "", Action::Approve(item(&held.item))),
+            C::Dismiss(any) => (&any.site, "", Action::Dismiss(item(&any.item))),
+            C::Ban(asked) => (&asked.who.site, "", self.ban(asked).await?),
+            C::Unban(who) => (&who.site, "", Action::Unban(v1::SiteUser { user_id: who.user })),
+            C::RotateKey(site) => (&site.id, "", Action::RotateKey(NoArguments {})),
+            C::RetireKey(site) => (&site.id, "", Action::RetireKey(NoArguments {})),
+            C::DeleteMessages { who, yes } => {
+                self.confirm_deletion(who, *yes).await?;
+                (&who.site, "", Action::DeleteMessages(v1::DeleteMessages { user_id: who.user }))
+            }
+            C::Remove { site, yes } => {
+                if !yes {
+                    self.confirm("This removes the site with its settings, bans, held messages and keys. It cannot be undone.", "remove")?;
+                }
+                (&site.id, "", Action::RemoveSite(NoArguments {}))
+            }
+        };
+        let reply = self.ask_site(site, forum, action).await?;
+        self.print(&SiteView::from(reply))
+    }
+
+    /// A hub that knows no desks would make a public chat.
+    async fn check_kind(&self, is_desk: bool) -> Result<(), AdminError> {
+        if is_desk && self.admin.status().await?.level < DESKS_LEVEL {
+            return Err(AdminError::Usage("upgrade all hubs before you make a support desk".to_owned()));
+        }
+        Ok(())
+    }
+
+    pub(super) async fn ask_site(
+        &self,
+        site: &str,
+        forum: &str,
+        action: Action,
+    ) -> Result<v1::SiteReply, AdminError> {
+        self.admin
+            .site(v1::SiteRequest { site: site.to_owned(), forum: forum.to_owned(), action: Some(action) })
+            .await
+    }
+
+    pub(super) async fn list_of_site(
+        &mut self,
+        site: &str,
+        action: fn(ListPage) -> Action,
+        view: fn(v1::SiteReply) -> SiteList,
+    ) -> Result<(), AdminError> {
+        let mut all = v1::SiteReply { more: true, ..Default::default() };
+        while all.more {
+            let offset =
+                all.sites.len() + all.forums.len() + all.inbox.len() + all.bans.len() + all.log.len();
+            let page = self.ask_site(site, "", action(ListPage { offset: offset as u32 })).await?;
+            all.sites.extend(page.sites);
+            all.forums.extend(page.forums);
+            all.inbox.extend(page.inbox);
+            all.bans.extend(page.bans);
+            all.log.extend(page.log);
+            all.more = page.more;
+        }
+        self.print(&view(all))
+    }
+
+    async fn new_confinement(
+        &self,
+        confined: bool,
+        members_only: bool,
+    ) -> Result<Option<v1::Confinement>, AdminError> {
+        if !confined && !members_only {
+            return Ok(None);
+        }
+        // A hub of an earlier release refuses this question. It would make the site, and ignore the wish.
+        self.ask_site("", "", Action::ShowConfinement(NoArguments {})).await?;
+        Ok(Some(v1::Confinement { confined, members_only }))
+    }
+
+    async fn site_settings(&self, set: SetSite) -> Result<v1::SiteSettings, AdminError> {
+        let shown = self.ask_site(&set.site, "", Action::Show(NoArguments {})).await?;
+        let before = shown.sites.into_iter().find_map(|site| site.settings).unwrap_or_default();
+        Ok(v1::SiteSettings {
+            name: set.name.unwrap_or(before.name),
+            origins: set.origins.unwrap_or(before.origins),
+            slow_mode_s: set.slow_mode.unwrap_or(before.slow_mode_s),
+            accounts_only: set.accounts_only.unwrap_or(before.accounts_only),
+            hold_first: set.hold_first.unwrap_or(before.hold_first),
+            hold_links: set.hold_links.unwrap_or(before.hold_links),
+            hold_words: set.hold_words.as_deref().map_or(before.hold_words, words_of),
+            allow_floods: set.allow_floods.unwrap_or(before.allow_floods),
+            privacy_url: set.privacy_url.unwrap_or(before.privacy_url),
+        })
+    }
+
+    async fn site_policy(
+        &mut self,
+        (enabled, creators, sites_only): (Option<bool>, Option<String>, Option<bool>),
+        privacy_url: Option<String>,
+    ) -> Result<(), AdminError> {
+        let before =
+            self.ask_site("", "", Action::ListSites(ListPage::default())).await?.policy.unwrap_or_default();
+        let mut policy = v1::SitePolicy {
+            enabled: enabled.unwrap_or(before.enabled),
+            creators: creators.unwrap_or_else(|| before.creators.clone()),
+            sites_only: sites_only.unwrap_or(before.sites_only),
+            privacy_url: privacy_url.unwrap_or_else(|| before.privacy_url.clone()),
+            closes_realtime: before.closes_realtime,
+        };
+        if policy != before {
+            policy = self.ask_site("", "", Action::SetPolicy(policy.clone())).await?.policy.unwrap_or(policy);
+        }
+        self.print(&SiteView::Policy(policy))
+    }
+
+    /// Hubs of earlier releases do not say.
+    async fn user_info(&self, who: &SiteUser) -> v1::UserInfo {
+        let shown = self.ask_site(&who.site, "", Action::ShowUser(v1::SiteUser { user_id: who.user })).await;
+        shown.ok().and_then(|reply| reply.user).unwrap_or_default()
+    }
+
+    async fn confirm_deletion(&mut self, who: &SiteUser, is_confirmed: bool) -> Result<(), AdminError> {
+        if is_confirmed {
+            return Ok(());
+        }
+        let others = match self.user_info(who).await {
+            v1::UserInfo { aliases: 0, .. } => String::new(),
+            info => format!(
+                " The same goes for {} more sessions at their address: {}.",
+                info.aliases,
+                info.alias_names.join(", ")
+            ),
+        };
+        self.confirm(
+            &clean(&format!(
+                "This deletes all that the user has written in the site.{others} It cannot be undone."
+            )),
+            "delete",
+        )
+    }
+
+    async fn ban(&mut self, asked: &BanUser) -> Result<Action, AdminError> {
+        if asked.address && self.user_info(&asked.who).await.is_address_shared {
+            const WARNING: &str = "The site's staff have that address too. If a proxy hides visitors' addresses, this ban keeps everybody out.";
+            // Scripts have never been asked.
+            match self.env.asks {
+                true => self.confirm(WARNING, "ban")?,
+                false => _ = writeln!(self.env.err, "{WARNING}"),
+            }
+        }
+        // A length of 0 would mean for good.
+        let seconds =
+            asked.length.map_or(0, |length| u32::try_from(length.as_secs()).unwrap_or(u32::MAX).max(1));
+        Ok(Action::Ban(v1::BanUser {
+            user_id: asked.who.user,
+            mute: asked.mute,
+            seconds,
+            address: asked.address,
+            delete_messages: false,
+        }))
+    }
+}
+
+/// People paste lists with a word on each line, or with the commas and semicolons of their own script.
+fn words_of(between_commas: &[String]) -> Vec<String> {
+    let words = between_commas.iter().flat_map(|part| part.split(|c| "\n\r;，；、､،؛".contains(c)));
+    let words = words.map(|word| word.trim_start_matches('\u{feff}').trim());
+    words.filter(|word| !word.is_empty()).map(str::to_owned).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn word_lists_are_taken_as_people_save_them() {
+        for list in ["a b\nc", "\u{feff}a b\r\nc\r\n", "a b; c", "a b，c", "a b، c"] {
+            assert_eq!(words_of(&[list.to_owned()]), ["a b", "c"], "{list}");
+        }
+    }
+}
