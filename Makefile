@@ -3,7 +3,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help run build build-servers quick test test-long lint verify fix screenshot bench against corpus sim churn anonymous alerts damage drill backup-speed images upgrade loss release months seeds breakages simulations stories browsers homes storm storm-million dist dist-test vm vm-twice vm-test clean
+.PHONY: help run build build-servers quick test test-long lint verify fix screenshot bench against corpus sim churn anonymous alerts damage drill backup-speed images upgrade api loss release months seeds breakages simulations stories browsers homes storm storm-million dist dist-test vm vm-twice vm-test clean
 
 # For `make run`: more flags for loop-local, for example  make run ARGS="--http-port 8090 --data-dir /tmp/loop"
 ARGS ?=
@@ -28,7 +28,7 @@ GUESTS ?= 5
 # For `make anonymous`.
 GETS ?= 100000
 
-# For `make upgrade` and `make against`: the newest release.
+# For `make upgrade`, `make api` and `make against`: the newest release.
 FROM ?= $(lastword $(file < sim-tests/e2e/releases/releases.txt))
 
 # For `make release`.
@@ -123,6 +123,10 @@ clean: ## Delete everything that was built or downloaded, but not ./data
 	rm -rf sim-tests/e2e/browser/node_modules sim-tests/e2e/realtime/node_modules benches/node/node_modules scripts/linters/node_modules
 
 ### More tests
+
+api: ## Check that the Rust libraries still offer what the newest release did, or FROM=commit
+	@scripts/install-tools.sh api
+	@scripts/check-api.sh $(FROM)
 
 simulations: ## Run all fixed seeds, all deliberate bugs, the coverage check and 12 fresh seeds, optimised
 	@scripts/install-tools.sh runner

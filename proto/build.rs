@@ -74,12 +74,11 @@ const ADDED_METHODS: &[&str] = &[
     "log_out",
     "who_am_i",
     "request_password_reset",
-    "overview",
-    "make_login_link",
-    "reclaim",
-    "share_problems",
-    "select_images",
 ];
+
+/// Added methods that only our own crates call. They get a default body too, and are not offered to other programs.
+const INTERNAL_METHODS: &[&str] =
+    &["overview", "make_login_link", "reclaim", "share_problems", "select_images"];
 
 /// Messages whose Rust types only our own crates use. They are not offered to other programs, so they can gain fields.
 const INTERNAL: &[&str] = &[
@@ -92,13 +91,18 @@ const INTERNAL: &[&str] = &[
     "ShareProblemsReply",
 ];
 
-fn add_default_bodies(generated: &Path) -> Result<(), Box<dyn Error>> {
+fn patch_added_methods(generated: &Path) -> Result<(), Box<dyn Error>> {
     let mut code = fs::read_to_string(generated)?;
-    for &method in ADDED_METHODS {
+    for &method in ADDED_METHODS.iter().chain(INTERNAL_METHODS) {
         // The client's methods are `pub`, so only the trait's follow the indentation directly.
         let start = code.find(&format!("  async fn {method}(")).ok_or(method)?;
         let end = start + code[start..].find(';').ok_or(method)?;
         code.replace_range(end..=end, &format!(" {{ Err(tonic::Status::unimplemented({method:?})) }}"));
+    }
+    for method in INTERNAL_METHODS {
+        for start in [format!("  async fn {method}("), format!("  pub async fn {method}(")] {
+            code = code.replace(&start, &format!("  #[doc(hidden)]{start}"));
+        }
     }
     Ok(fs::write(generated, code)?)
 }
@@ -205,7 +209,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let generator = hide_internal(with_json(generator, &descriptors));
     generator.bytes(".").skip_debug(SECRET.iter().copied()).compile_fds(descriptors)?;
     if grpc {
-        add_default_bodies(&out.join("r#loop.p2p.v1.rs"))?;
+        patch_added_methods(&out.join("r#loop.p2p.v1.rs"))?;
     }
     // Apart from ours, which hubs show to whoever asks what they speak.
     let collectors = protox::compile(["otlp/traces.proto"], ["."])?;

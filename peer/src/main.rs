@@ -22,7 +22,7 @@ use loop_net::{
     log_filter::{LogFormat, start_log},
     paths::{self, Need},
     settings,
-    signals::StopSignals,
+    signals::{StopSignals, ignore_reload_signals},
     systemd,
 };
 use loop_peer::{
@@ -30,7 +30,6 @@ use loop_peer::{
     io::Io,
     said::ENDED,
 };
-use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 
 use cli::{Cli, Command};
@@ -168,15 +167,6 @@ async fn serve(settings: Settings) -> anyhow::Result<ExitCode> {
     tokio::spawn(systemd::tell());
     settings.serve(&Io::real, &shutdown).await?;
     Ok(ExitCode::SUCCESS)
-}
-
-/// Keeps the signals for reloading from ending the process before [`StopSignals`] listens. Tokio's handlers outlast their runtime.
-fn ignore_reload_signals() -> io::Result<()> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build()?;
-    let _entered = runtime.enter();
-    [SignalKind::hangup(), SignalKind::user_defined1(), SignalKind::user_defined2()]
-        .into_iter()
-        .try_for_each(|kind| signal(kind).map(drop))
 }
 
 /// The first signal asks the peer to stop; a second one, or too long a stop, ends the process.

@@ -6,10 +6,10 @@ use loop_peer::{
     contribution::{Contribution, MonthlyTraffic, Request},
     limits::Size,
 };
-use loop_proto::time::spelt;
+use loop_proto::{time::spelt, words::counted};
 use serde_json::{Value, json};
 
-use crate::review::{self, Stage, counted};
+use crate::review::{self, Stage};
 
 pub struct Part {
     given: Contribution,

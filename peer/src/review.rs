@@ -11,7 +11,7 @@ use loop_peer::{
     io::Io,
     standing::Standing,
 };
-use loop_proto::{time::millis, v1};
+use loop_proto::{time::millis, v1, words::counted};
 use tokio::time::Instant;
 
 /// The peer looks for requests twice a second, and a hub may have to walk over a million files.
@@ -140,11 +140,6 @@ fn listed(what: v1::Dependents) -> String {
         Some((last, others)) if !others.is_empty() => format!("{} and {last}", others.join(", ")),
         _ => parts.concat(),
     }
-}
-
-/// "1 forum", "2 forums".
-pub fn counted(count: u64, noun: &str) -> String {
-    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 
 /// Has the hubs drain this peer. If it `waits`, it writes each step to `out` until all is handed over. Returns its last words.

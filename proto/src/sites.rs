@@ -63,6 +63,14 @@ pub fn allows_origin(allowed: &[String], origin: &str) -> bool {
     allowed.is_empty() || allowed.iter().any(fits)
 }
 
+/// Whether a page with this origin may embed a site's chat or connect to it.
+///
+/// A listed `http` origin also allows its `https` form, because browsers read `frame-ancestors` that way.
+#[doc(hidden)]
+pub fn may_embed(origin: &str, is_listed: impl Fn(&str) -> bool) -> bool {
+    is_listed(origin) || is_listed(&origin.replacen("https://", "http://", 1))
+}
+
 /// Why a message is not published.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Denial {
@@ -271,6 +279,19 @@ impl From<v1::ConfinementRecord> for v1::Confinement {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_http_origin_allows_its_https_but_not_the_reverse() {
+        for (listed, page, expected) in [
+            ("http://a.example", "http://a.example", true),
+            ("https://a.example", "https://a.example", true),
+            ("http://a.example", "https://a.example", true),
+            ("https://a.example", "http://a.example", false),
+            ("http://a.example", "https://b.example", false),
+        ] {
+            assert_eq!(may_embed(page, |origin| origin == listed), expected, "{listed}, {page}");
+        }
+    }
 
     #[test]
     fn only_a_whole_id_before_a_slash_names_a_site() {

@@ -1,11 +1,21 @@
 //! Words that several programs must have alike: what states are called by hubctl and on the dashboard, and what is recognised in a sentence.
 
+use std::fmt::Display;
+
 use crate::v1::{
     ArchiveCondition, HubInfo, HubProgress, JoinCodeState, JoinStage, PeerState, Replication, StatusReply,
 };
 
 /// With this a hub begins to say why a join code lets nobody in. Volunteers' machines show what follows.
 pub const OF_JOIN_CODE: &str = "this join code ";
+
+/// A number with its noun, such as "1 forum" or "2 forums".
+#[doc(hidden)]
+pub fn counted(count: impl Display, noun: &str) -> String {
+    let count = count.to_string();
+    let ending = if count == "1" { "" } else { "s" };
+    format!("{count} {noun}{ending}")
+}
 
 impl StatusReply {
     /// Who leads. Nobody where the hub that answers has no majority behind it: `leader` is then who led last.

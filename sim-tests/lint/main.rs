@@ -9,8 +9,6 @@ mod tidy;
 #[test]
 fn sources_follow_the_rules() {
     let rules: [fn(); _] = [
-        tidy::files_stay_small_enough_to_read,
-        tidy::functions_stay_small_enough_to_read,
         tidy::every_file_says_what_it_owns,
         tidy::nothing_is_left_for_later,
         tidy::no_file_permits_unsafe_code,

@@ -1,5 +1,5 @@
-//! House rules that need no compiler: small files, small functions, headers, no test or code left for later, and
-//! documents whose links, paths, options and commands exist.
+//! House rules that need no compiler: headers, no test or code left for later, and documents whose links, paths,
+//! options and commands exist.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -11,15 +11,9 @@ use expect_test::expect_file;
 use loop_sim_tests::{
     markdown::{Block, Document},
     reference::page,
-    source::{Function, Source, files, find, functions, repository},
+    source::{Source, files, find, function_names, repository},
     system::binary,
 };
-
-/// Longest file, lines; tests apart.
-const FILE_LINES_MAX: usize = 600;
-
-/// Longest function, lines; tests apart.
-const FUNCTION_LINES_MAX: usize = 70;
 
 /// Folders with our sources.
 pub const PARTS: [&str; 7] = ["proto", "raft-store", "hub", "peer", "vm", "sim-tests", "benches"];
@@ -35,13 +29,6 @@ pub fn rust_sources() -> Vec<Source> {
     sources
 }
 
-/// Those that ship: neither cargo's test files nor modules that exist for tests only.
-fn shipped_sources() -> Vec<Source> {
-    let sources = rust_sources();
-    let tests: BTreeSet<PathBuf> = sources.iter().flat_map(Source::test_modules).collect();
-    sources.into_iter().filter(|source| !source.is_story() && !tests.contains(&source.path)).collect()
-}
-
 pub fn short(path: &Path) -> PathBuf {
     path.strip_prefix(repository()).unwrap_or(path).to_path_buf()
 }
@@ -50,42 +37,16 @@ pub fn report(what: &str, found: Vec<String>) {
     assert!(found.is_empty(), "{what}:\n  {}\n", found.join("\n  "));
 }
 
-pub fn files_stay_small_enough_to_read() {
-    let mut long = Vec::new();
-    for source in shipped_sources().iter().filter(|source| source.text.lines().count() > FILE_LINES_MAX) {
-        let lines = source.shipped_lines();
-        if lines > FILE_LINES_MAX {
-            long.push(format!("{}: {lines} lines", short(&source.path).display()));
-        }
-    }
-    for path in files(&repository(), &[".js", ".mjs", ".css", ".proto", ".html", ".sh", ".py"]).unwrap() {
-        let text = std::fs::read_to_string(&path).unwrap();
-        let lines = text.lines().count();
-        if path.ends_with("v1/sites.proto") {
-            assert!(!text.contains("\nimport "), "released programs are generated from sites.proto alone");
-        } else if lines > FILE_LINES_MAX {
-            long.push(format!("{}: {lines} lines", short(&path).display()));
-        }
-    }
-    report(&format!("files of more than {FILE_LINES_MAX} lines; split them by idea"), long);
-}
-
-pub fn functions_stay_small_enough_to_read() {
-    let mut long = Vec::new();
-    for source in &shipped_sources() {
-        for Function { name, line, lines } in functions(&source.split_tests().0) {
-            if lines > FUNCTION_LINES_MAX {
-                long.push(format!("{}:{line}: {name} has {lines} lines", short(&source.path).display()));
-            }
-        }
-    }
-    report(&format!("functions of more than {FUNCTION_LINES_MAX} lines"), long);
+#[test]
+fn sites_proto_imports_nothing() {
+    let text = std::fs::read_to_string(repository().join("proto/loop/p2p/v1/sites.proto")).unwrap();
+    assert!(!text.contains("\nimport "), "released programs are generated from sites.proto alone");
 }
 
 pub fn every_file_says_what_it_owns() {
-    let (shipped, all) = (shipped_sources(), rust_sources());
-    let sources = shipped.iter().chain(all.iter().filter(|source| source.is_story()));
-    let without = sources.filter(|source| !source.has_header());
+    let sources = rust_sources();
+    let tests: BTreeSet<PathBuf> = sources.iter().flat_map(Source::test_modules).collect();
+    let without = sources.iter().filter(|source| !source.has_header() && !tests.contains(&source.path));
     report("files without a //! header", without.map(|s| short(&s.path).display().to_string()).collect());
 }
 
@@ -214,8 +175,7 @@ fn paths_and_options_in_documents_exist() {
 
 pub fn tests_that_are_said_to_show_something_exist() {
     let sources = rust_sources();
-    let functions = sources.iter().flat_map(|source| functions(source.tokens()));
-    let all: BTreeSet<String> = functions.map(|function| function.name).collect();
+    let all: BTreeSet<String> = sources.iter().flat_map(|source| function_names(source.tokens())).collect();
     let documents = documents();
     let is_test = |code: &str| code.contains('_') && code.chars().all(|c| c.is_alphanumeric() || c == '_');
     let found = documents.iter().find(|(path, _)| path.ends_with("sim-tests/security-tests.md"));

@@ -9,7 +9,7 @@ use loop_proto::{
     ids::is_session_id,
     php_params::Params,
     session::{IdempotencyKey, SessionSecret},
-    sites::allows_origin,
+    sites::{allows_origin, may_embed},
     v1,
 };
 
@@ -131,11 +131,8 @@ pub fn refuse_widget(call: &ClientCall, origins: &[String]) -> Option<Answer> {
         .text("clientremoteurl")
         .filter(|address| call.params.has("widget") && address.starts_with("http"))?;
     let origin = origin_of(&address);
-    // As `frame-ancestors` has it, an origin with `http` allows its `https` too.
-    let spellings = [origin.to_owned(), origin.replacen("https://", "http://", 1)];
-    if spellings.iter().any(|origin| allows_origin(origins, origin))
-        || origin == origin_of(&call.request.base_url)
-    {
+    let is_allowed = may_embed(origin, |origin| allows_origin(origins, origin));
+    if is_allowed || origin == origin_of(&call.request.base_url) {
         return None;
     }
     let words = words_of(&call.request, &call.params);

@@ -18,7 +18,7 @@ use crate::{
         classic::{number, told},
         receipt::Fate,
     },
-    gateway::Realtime,
+    gateway::{Realtime, Roster},
     settings::ClassicServer,
 };
 
@@ -80,7 +80,8 @@ where
     S: AsyncRead + AsyncWrite + Unpin,
 {
     let (_open, mut waiting) = realtime.classic().open(number);
-    let (mut version, mut came) = (realtime.follow(), realtime.classic().follow());
+    let mut version = realtime.follow_roster(Roster::Open);
+    let mut came = realtime.classic().follow();
     let own = realtime.called(realtime.settings().own_hub);
     let mut known = None;
     let mut pinged_at = Instant::now();
@@ -93,7 +94,7 @@ where
         let newest = *version.borrow_and_update();
         // Most of what wakes this is a message, or an answer to a ping.
         if known != Some(newest) {
-            let (news, known_now) = realtime.news(known);
+            let (news, known_now) = realtime.roster_news(Roster::Open, known);
             known = Some(known_now);
             for event in told(&own, &news) {
                 send(&mut socket, format!("4{event}")).await?;

@@ -61,6 +61,25 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// How often sessions are counted, and the members of sites are checked.
 const COUNT: Duration = Duration::from_secs(1);
 
+/// A list of connected users, which hubs share with one another. No user of one roster can see or name a user of the other.
+#[doc(hidden)]
+#[derive(Clone, Copy)]
+pub enum Roster {
+    /// The users outside sites, who choose their own names.
+    Open,
+    /// The users of all sites, who sign on with a token.
+    Sites,
+}
+
+/// Wakes the tasks that pass on the changes of one roster.
+#[derive(Default)]
+struct Signals {
+    /// The version of this gateway's own users. The links to other hubs follow it.
+    version: watch::Sender<u64>,
+    /// Wakes the task that sends lists to clients.
+    list_due: Notify,
+}
+
 /// One hub's gateway.
 pub struct Realtime {
     settings: Settings,
@@ -74,13 +93,7 @@ pub struct Realtime {
     /// Asked and told while `state` is locked, never the other way round.
     storms: Option<Storms>,
     state: Mutex<State>,
-    /// The version of this gateway's own users, for whoever tells other hubs.
-    version: watch::Sender<u64>,
-    /// Wakes the list's teller.
-    list_due: Notify,
-    /// The same two for the people of sites.
-    members_version: watch::Sender<u64>,
-    site_lists_due: Notify,
+    signals: [Signals; 2],
     /// Wakes the caretaker.
     care: Notify,
 }
@@ -105,6 +118,15 @@ struct State {
     paused: BTreeMap<ConnectionId, CancellationToken>,
 }
 
+impl State {
+    fn roster(&mut self, roster: Roster) -> &mut Users {
+        match roster {
+            Roster::Open => &mut self.users,
+            Roster::Sites => &mut self.members,
+        }
+    }
+}
+
 impl Realtime {
     /// A gateway without clients.
     pub fn new(settings: Settings, forward: Arc<dyn Forward>) -> Arc<Self> {
@@ -122,10 +144,7 @@ impl Realtime {
             classic: Ways::default(),
             storms,
             state: Mutex::default(),
-            version: watch::Sender::new(0),
-            list_due: Notify::new(),
-            members_version: watch::Sender::new(0),
-            site_lists_due: Notify::new(),
+            signals: Default::default(),
             care: Notify::new(),
         })
     }
@@ -221,7 +240,7 @@ impl Realtime {
         if let Some(name) = name {
             lines::counted(&state.users, &name, true);
         }
-        self.changed(state, change);
+        self.changed(state, Roster::Open, change);
     }
 
     /// A session has begun.
@@ -282,7 +301,7 @@ impl Realtime {
         let change = state.users.identify(id, name.clone());
         lines::counted(&state.users, &name, false);
         state.unlisted.insert(id);
-        self.changed(&mut state, change.max(Change::Counts));
+        self.changed(&mut state, Roster::Open, change.max(Change::Counts));
         drop(state);
         self.answer(asker, "{}");
     }
@@ -351,28 +370,39 @@ impl Realtime {
         session.client.emit(packet).is_ok().then_some(session.packets)
     }
 
-    /// Something clients or other hubs are told has changed.
-    fn changed(&self, state: &mut State, change: Change) {
-        if change == Change::Nothing {
-            return;
+    fn signals(&self, roster: Roster) -> &Signals {
+        &self.signals[roster as usize]
+    }
+
+    /// Passes a change of a roster on to clients and to other hubs.
+    fn changed(&self, state: &mut State, roster: Roster, change: Change) {
+        let signals = self.signals(roster);
+        match (roster, change) {
+            (_, Change::Nothing) => return,
+            (Roster::Sites, Change::Counts) => {}
+            (Roster::Sites, Change::List) => signals.list_due.notify_one(),
+            (Roster::Open, _) => {
+                state.list_for_all |= change == Change::List || state.users.count() <= MANY_USERS;
+                signals.list_due.notify_one();
+            }
         }
-        state.list_for_all |= change == Change::List || state.users.count() <= MANY_USERS;
-        self.list_due.notify_one();
-        self.version.send_if_modified(|version| {
-            let before = std::mem::replace(version, state.users.version());
-            before != *version
-        });
+        let newest = state.roster(roster).version();
+        signals.version.send_if_modified(|version| std::mem::replace(version, newest) != newest);
     }
 
     // What other hubs say, and are told.
 
-    /// A hub says who is connected to it. `false`: something was missed, and it is to say it all.
-    pub fn heard_users(&self, hub: u64, news: v1::RealtimeUsers) -> bool {
+    /// Notes who is connected to another hub. Returns `false` if an update was missed, so that hub must send its whole list.
+    #[doc(hidden)]
+    pub fn roster_from_hub(&self, roster: Roster, hub: u64, news: v1::RealtimeUsers) -> bool {
         let mut state = self.state.lock();
-        lines::heard(&self.called(hub), hub, &news, &state.users);
-        let change = state.users.heard(hub, news);
-        self.changed(&mut state, change.unwrap_or(Change::Nothing));
-        change.is_some()
+        // The keys of a site's users contain its id, which must not be logged.
+        if matches!(roster, Roster::Open) {
+            lines::heard(&self.called(hub), hub, &news, &state.users);
+        }
+        let Some(change) = state.roster(roster).heard(hub, news) else { return false };
+        self.changed(&mut state, roster, change);
+        true
     }
 
     /// The link to a hub is broken.
@@ -397,14 +427,17 @@ impl Realtime {
     }
 
     /// Follows the version of this gateway's own users.
-    pub fn follow(&self) -> watch::Receiver<u64> {
-        self.version.subscribe()
+    #[doc(hidden)]
+    pub fn follow_roster(&self, roster: Roster) -> watch::Receiver<u64> {
+        self.signals(roster).version.subscribe()
     }
 
-    /// What a hub is told that knows version `since`, if any; and the version it knows then.
-    pub fn news(&self, since: Option<u64>) -> (Vec<v1::RealtimeUsers>, u64) {
-        let state = self.state.lock();
-        (state.users.news(self.settings.boot, since), state.users.version())
+    /// Returns the updates for a hub that knows version `since`, or the whole list, and the version that they lead to.
+    #[doc(hidden)]
+    pub fn roster_news(&self, roster: Roster, since: Option<u64>) -> (Vec<v1::RealtimeUsers>, u64) {
+        let mut state = self.state.lock();
+        let users = state.roster(roster);
+        (users.news(self.settings.boot, since), users.version())
     }
 
     // What operators ask.
@@ -529,9 +562,9 @@ impl Realtime {
         if change != Change::Nothing {
             tracing::info!(lease = ?LEASE, "the users of a hub that cannot be reached are gone");
         }
-        self.changed(&mut state, change);
+        self.changed(&mut state, Roster::Open, change);
         let change = state.members.expire(now);
-        self.members_changed(&state, change);
+        self.changed(&mut state, Roster::Sites, change);
         state.unread.forget_read();
         let mut overdue = state.sessions.overdue(now, self.settings.connect_within);
         // Who polls no more is there until it misses a ping. While places are short that is too long.

@@ -24,7 +24,7 @@ pub use admission::{Admission, SiteRules};
 pub use classic::keep as keep_classic_link;
 pub use door::Door;
 pub use forward::{Forward, Passed, Receipt};
-pub use gateway::Realtime;
+pub use gateway::{Realtime, Roster};
 pub use settings::{ClassicServer, Clock, Seat, Seats, Settings};
 pub use storms::Storms;
 

@@ -13,6 +13,12 @@ pub fn parts(unix_s: u64) -> [u64; 6] {
     [year, month, day, second / 3600, second / 60 % 60, second % 60]
 }
 
+/// Formats Unix milliseconds for operators, as `YYYY-MM-DD HH:MM:SS UTC`.
+#[doc(hidden)]
+pub fn utc(unix_ms: u64) -> String {
+    sql(unix_ms / 1000) + " UTC"
+}
+
 /// Reads what [`sql`] prints, of any year; `None` for what is no date from 1970 on.
 pub fn parse_sql(text: &str) -> Option<u64> {
     /// Longest year that a number of seconds can come to, and the fixed rest.

@@ -31,6 +31,16 @@ impl StopSignals {
     }
 }
 
+/// Keeps the signals for reloading from ending the process before [`StopSignals`] listens. It must be called outside a runtime.
+pub fn ignore_reload_signals() -> io::Result<()> {
+    // Tokio's handlers outlast their runtime.
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build()?;
+    let _entered = runtime.enter();
+    [SignalKind::hangup(), SignalKind::user_defined1(), SignalKind::user_defined2()]
+        .into_iter()
+        .try_for_each(|kind| signal(kind).map(drop))
+}
+
 fn ignore(kind: SignalKind, name: &'static str) -> io::Result<()> {
     let mut signals = signal(kind)?;
     tokio::spawn(async move {

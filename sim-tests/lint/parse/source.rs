@@ -36,17 +36,6 @@ pub struct Source {
     tokens: Arc<OnceLock<Vec<Token>>>,
 }
 
-/// One function with a body.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Function {
-    /// Its name.
-    pub name: String,
-    /// The line of its `fn`, from 1.
-    pub line: usize,
-    /// Lines from `fn` to the closing brace.
-    pub lines: usize,
-}
-
 impl Source {
     /// Reads a file. A process parses each text once, however often it is read.
     pub fn read(path: &Path) -> io::Result<Self> {
@@ -70,11 +59,6 @@ impl Source {
         })
     }
 
-    /// Whether it is one of cargo's own test or bench files.
-    pub fn is_story(&self) -> bool {
-        self.path.iter().any(|part| part == "tests" || part == "benches" || part == "replay")
-    }
-
     /// Whether it begins with a `//!` header.
     pub fn has_header(&self) -> bool {
         self.text.trim_start().starts_with("//!")
@@ -88,11 +72,6 @@ impl Source {
             tests.push(shipped.drain(test).collect());
         }
         (shipped, tests)
-    }
-
-    /// Lines of code and comments outside `#[cfg(test)]`.
-    pub fn shipped_lines(&self) -> usize {
-        self.text.lines().count() - self.split_tests().1.iter().map(|test| lines(test)).sum::<usize>()
     }
 
     /// The possible files of the modules that are declared under `#[cfg(test)]`.
@@ -158,18 +137,12 @@ fn item(tokens: &[Token]) -> &[Token] {
     &tokens[..if tokens[end].depth < depth { end } else { end + 1 }]
 }
 
-fn lines(item: &[Token]) -> usize {
-    item[item.len() - 1].line - item[0].line + 1
-}
-
-/// Every function with a body.
-pub fn functions(tokens: &[Token]) -> Vec<Function> {
+/// The names of all functions with a body.
+pub fn function_names(tokens: &[Token]) -> Vec<String> {
     let all = find(tokens, &["fn"]).map(|at| item(&tokens[at..]));
     // `fn(u8)` is a type.
     let with_body = all.filter(|item| item[1].text != "(" && item[item.len() - 1].text == "}");
-    with_body
-        .map(|item| Function { name: item[1].text.clone(), line: item[0].line, lines: lines(item) })
-        .collect()
+    with_body.map(|item| item[1].text.clone()).collect()
 }
 
 /// The repository's folder.
@@ -210,21 +183,17 @@ fn comments_and_literals_are_not_code() {
 }
 
 #[test]
-fn functions_are_found_with_their_length() {
+fn only_functions_with_a_body_are_found() {
     let text = "pub async fn one<T: Fn(u8) -> u8>(x: [u8; 3]) -> T\nwhere T: Copy {\n  a\n}\n\
                 trait A { fn two(&self); fn three() {} }\ntype F = fn (u8) -> u8;\nm! { fn four(a in b) {} }";
-    let found = functions(Source::new("x.rs", text).tokens());
-    let found: Vec<_> = found.iter().map(|found| (&*found.name, found.line, found.lines)).collect();
-    assert_eq!(found, [("one", 1, 4), ("three", 5, 1), ("four", 7, 1)]);
+    assert_eq!(function_names(Source::new("x.rs", text).tokens()), ["one", "three", "four"]);
 }
 
 #[test]
 fn what_stands_under_cfg_test_does_not_ship() {
     let text = "fn a() {}\n#[cfg(test)]\nuse b::c;\n#[cfg(test)]\nmod tests {\n fn t() {}\n}\nfn z() {}\n";
     let source = Source::new("x.rs", text);
-    let names: Vec<_> = functions(&source.split_tests().0).into_iter().map(|found| found.name).collect();
-    assert_eq!(names, ["a", "z"]);
-    assert_eq!(source.shipped_lines(), 2);
+    assert_eq!(function_names(&source.split_tests().0), ["a", "z"]);
 }
 
 #[test]

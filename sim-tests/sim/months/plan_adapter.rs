@@ -269,7 +269,7 @@ pub fn away_before(state: &HubState, peer: PeerId) -> Ms {
 /// Whether the log waits for a peer no more that has been away for so long.
 pub fn is_lost(state: &HubState, peer: PeerId, away: Ms) -> bool {
     let patience = Policy::default().patience(state);
-    state.peer(peer).is_none_or(|peer| away >= patience.grace_ms(peer))
+    state.peer(peer).is_none_or(|peer| patience.is_lost_after(peer, away))
 }
 
 /// Up to which record the log may be given up. `seen` is a peer's cursor, and whether it is connected.

@@ -3,10 +3,11 @@
 use std::net::SocketAddr;
 
 use loop_peer::{limits::Size, said::PAUSED};
+use loop_proto::words::counted;
 
 use super::{
     stage::{Stage, Trouble},
-    status::{Status, counted},
+    status::Status,
 };
 
 /// The narrowest screen it is made for, columns.

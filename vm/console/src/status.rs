@@ -1,6 +1,7 @@
 //! What `loop-peer status --json` says, and the volunteer's part in words. Never runs the peer.
 
 use loop_peer::limits::Size;
+use loop_proto::words::counted;
 use serde::Deserialize;
 
 /// The peer's status. All of it is empty if the peer cannot say.
@@ -46,9 +47,4 @@ impl Status {
             self.max_traffic_bytes.map_or("without a limit".to_owned(), |max| format!("of {}", Size(max)));
         format!("{} this month, {limit}", Size(self.traffic_month_bytes))
     }
-}
-
-/// `1 forum`, `2 forums`.
-pub fn counted(count: u64, noun: &str) -> String {
-    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }

@@ -4,7 +4,7 @@ use data_encoding::HEXLOWER;
 use loop_atomjump::Words;
 use loop_hub_gateway::SiteError;
 use loop_proto::{sites::Scope, v1};
-use loop_raft_store::machine::sites::{Destination, Entry, Queue, SiteRole, Value};
+use loop_raft_store::machine::sites::{DEVICES_MAX, Destination, Entry, Queue, SiteRole, Value};
 use ring::rand::SystemRandom;
 use sha2::{Digest, Sha256};
 
@@ -17,8 +17,6 @@ use crate::{
     webhooks::{self, UrlError},
 };
 
-/// Devices of one person in one site.
-const DEVICES_MAX: usize = 5;
 const NAME_CHARS_MAX: usize = 100;
 
 /// Somebody of a site's team, and the site's subscriptions.

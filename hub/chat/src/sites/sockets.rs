@@ -7,7 +7,7 @@ use futures::future::BoxFuture;
 use loop_hub_gateway::{CallError, SiteCall, SiteError, SiteVisitor};
 use loop_proto::{
     ids::HubTime,
-    sites::{Denial, Scope},
+    sites::{Denial, Scope, may_embed},
     v1::{self, site_request::Action},
 };
 use loop_raft_store::machine::{
@@ -159,9 +159,7 @@ fn check_access(state: &HubState, site: Scope, user: u32, now: HubTime) -> Resul
 fn check_origin(state: &HubState, site: Scope, origin: Option<&str>) -> Result<(), Refusal> {
     let settings = state.sites().site(site).and_then(|record| record.settings.as_ref());
     let Some((settings, origin)) = settings.zip(origin) else { return Ok(()) };
-    // As for the widget, an origin with `http` allows its `https` too.
-    let spellings = [origin, &origin.replacen("https://", "http://", 1)];
-    let is_allowed = spellings.iter().any(|origin| origins::allows(&settings.origins, origin));
+    let is_allowed = may_embed(origin, |origin| origins::allows(&settings.origins, origin));
     if is_allowed { Ok(()) } else { Err(denied(&Denial::Origin)) }
 }
 

@@ -50,14 +50,15 @@ pub(super) async fn arbitrate(
         errors.insert(copy, wrong);
     }
     // One that is connected and slow may be the honest one. One that never answers is removed in its own turn.
-    let may_return = |copy: PeerId| !cx.log.read(|state| is_lost(state, copy, cx));
+    let may_return = |copy: PeerId| !cx.log.read(|state| is_past_fixed_grace(state, copy, cx));
     let best = best_copies(peer, &errors, is_checkable, may_return);
     tracing::info!(%forum, ?errors, ?best, "no confirmed copy is left, so fingerprints decide between the others");
     best
 }
 
-/// Whether a peer has been away for longer than it is waited for.
-fn is_lost(state: &HubState, peer: PeerId, cx: &LeaderContext) -> bool {
+/// Whether a peer has been away for longer than `--peer-grace-s`. Its habits do not count here, because they could leave the
+/// forum without a confirmed copy for a day.
+fn is_past_fixed_grace(state: &HubState, peer: PeerId, cx: &LeaderContext) -> bool {
     let away_ms = state.peer(peer).and_then(|peer| peer.attendance.away_ms(state.elapsed_time()));
     away_ms.is_some_and(|away_ms| away_ms > millis(cx.config.peer_grace))
 }

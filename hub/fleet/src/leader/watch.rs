@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use loop_proto::breakage::{self, Breakage};
-use loop_proto::ids::PeerId;
+use loop_proto::{ids::PeerId, time::millis};
 use loop_raft_store::machine::{HubState, PeerState};
 use tokio::time::Instant;
 
@@ -103,8 +103,8 @@ impl Watch {
     /// Whether a peer is lost: removed by an operator, or away for longer than it may be, given its habits.
     pub(super) fn is_lost(&self, state: &HubState, peer: PeerId, policy: &Policy, now: Instant) -> bool {
         state.peer(peer).is_none_or(|known| {
-            let grace = Duration::from_millis(policy.patience(state).grace_ms(known));
-            known.state == PeerState::Removed || self.absent_for(peer, now).is_some_and(|away| away >= grace)
+            let is_too_long = |away| policy.patience(state).is_lost_after(known, millis(away));
+            known.state == PeerState::Removed || self.absent_for(peer, now).is_some_and(is_too_long)
         })
     }
 }

@@ -11,6 +11,7 @@ use loop_proto::{
     time::millis,
     v1::{self, hub_service_client::HubServiceClient, link_reply, link_request},
 };
+use loop_realtime::Roster;
 use tokio::{
     task::JoinHandle,
     time::{sleep, timeout},
@@ -153,6 +154,12 @@ impl LinkKeeper {
     }
 
     fn hear(&self, other: u64, link: &Link, kind: link_reply::Kind) {
+        let hear_roster = |roster, news| {
+            if !self.mesh.realtime.roster_from_hub(roster, other, news) {
+                // If the link has no room for this request now, the next update repeats it.
+                link.send(link_request::Kind::RealtimeResync(true));
+            }
+        };
         match kind {
             link_reply::Kind::Pong(stamp) => {
                 self.mesh.group.topology.pong(other, self.mesh.group.votes(other), stamp)
@@ -193,17 +200,8 @@ impl LinkKeeper {
             }
             link_reply::Kind::Traffic(_) => {}
             link_reply::Kind::Company(news) => self.mesh.company.heard(other, &news),
-            link_reply::Kind::RealtimeUsers(news) => {
-                if !self.mesh.realtime.heard_users(other, news) {
-                    // If there is no room for it now, the next news ask again.
-                    link.send(link_request::Kind::RealtimeResync(true));
-                }
-            }
-            link_reply::Kind::SiteUsers(news) => {
-                if !self.mesh.realtime.heard_members(other, news) {
-                    link.send(link_request::Kind::RealtimeResync(true));
-                }
-            }
+            link_reply::Kind::RealtimeUsers(news) => hear_roster(Roster::Open, news),
+            link_reply::Kind::SiteUsers(news) => hear_roster(Roster::Sites, news),
             link_reply::Kind::RealtimeReceipt(receipt) => self.mesh.realtime.receipt_from_hub(other, receipt),
             link_reply::Kind::StormClients(news) => {
                 if let Some(storms) = self.mesh.realtime.storms() {

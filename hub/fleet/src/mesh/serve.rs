@@ -8,6 +8,7 @@ use loop_proto::{
     ids::PeerId,
     v1::{self, link_reply, link_request},
 };
+use loop_realtime::Roster;
 use tokio::{
     sync::{Notify, mpsc},
     time::{Instant, MissedTickBehavior, interval},
@@ -22,7 +23,7 @@ use super::{
     meetings,
     parts::Mesh,
     presence::Presence,
-    tell_realtime::{Roster, tell_realtime, tell_storms},
+    tell_realtime::{tell_realtime, tell_storms},
 };
 
 /// Longest a passed-on request may take: as long as the rows of a window are waited for.

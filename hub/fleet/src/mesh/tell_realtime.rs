@@ -4,19 +4,12 @@
 use std::{sync::Arc, time::Duration};
 
 use loop_proto::v1::{self, link_reply};
-use loop_realtime::Realtime;
+use loop_realtime::{Realtime, Roster};
 use tokio::{
     sync::{Notify, mpsc},
     time::sleep,
 };
 use tonic::Status;
-
-/// Whose users are told.
-#[derive(Clone, Copy)]
-pub(super) enum Roster {
-    Open,
-    Sites,
-}
 
 /// Runs for as long as the link. `resync`: the other hub has missed something. Says nothing while there never was a user; from
 /// then on at least every heartbeat, so that what was missed is noticed.
@@ -27,17 +20,11 @@ pub(super) async fn tell_realtime(
     resync: Arc<Notify>,
     tx: mpsc::Sender<Result<v1::LinkReply, Status>>,
 ) {
-    let mut version = match roster {
-        Roster::Open => realtime.follow(),
-        Roster::Sites => realtime.follow_members(),
-    };
+    let mut version = realtime.follow_roster(roster);
     let mut told: Option<u64> = None;
     loop {
         if *version.borrow_and_update() > 0 {
-            let (news, told_now) = match roster {
-                Roster::Open => realtime.news(told),
-                Roster::Sites => realtime.news_of_members(told),
-            };
+            let (news, told_now) = realtime.roster_news(roster, told);
             for part in news {
                 let kind = Some(match roster {
                     Roster::Open => link_reply::Kind::RealtimeUsers(part),

@@ -10,6 +10,7 @@ use loop_proto::{
     breakage::{self, Breakage},
     ids::PeerId,
     v1::{self, ArchiveCondition},
+    words::counted,
 };
 use loop_raft_store::machine::{ContentFile, Forum, HubState, Peer, level};
 
@@ -230,7 +231,8 @@ impl Loss {
     }
 
     fn cost_since(&self, copy: &v1::ArchiveCopy) -> String {
-        let mut cost = format!("all since {}, where the archive on p{} ends", date(copy.at_ms), copy.peer_id);
+        let mut cost =
+            format!("all since {}, where the archive on p{} ends", dates::utc(copy.at_ms), copy.peer_id);
         if copy.lacking > 0 {
             cost += &format!(", and {} forums or files", copy.lacking);
         }
@@ -251,7 +253,7 @@ impl Loss {
             0 => format!("everything: {reason}"),
             at_ms => format!(
                 "all since the backup of {}, and that too unless it is on another machine",
-                date(at_ms)
+                dates::utc(at_ms)
             ),
         }
     }
@@ -336,16 +338,8 @@ impl Amount {
     }
 }
 
-pub fn counted(count: u64, noun: &str) -> String {
-    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
-}
-
 pub fn peers<'a>(copies: impl Iterator<Item = &'a v1::ArchiveCopy>) -> String {
     copies.map(|copy| format!("p{}", copy.peer_id)).collect::<Vec<_>>().join(", ")
-}
-
-fn date(at_ms: u64) -> String {
-    dates::sql(at_ms / 1000) + " UTC"
 }
 
 #[cfg(test)]

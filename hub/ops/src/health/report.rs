@@ -3,13 +3,12 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use loop_hub_consensus::group::is_off;
-use loop_hub_fleet::placement::{
-    add_traffic_limits, balance::PeerLoad, loss::counted, stuck_drains, takes_forums,
-};
+use loop_hub_fleet::placement::{add_traffic_limits, balance::PeerLoad, stuck_drains, takes_forums};
 use loop_proto::{
     breakage::{self, Breakage},
     ids::{ForumId, PeerId},
     v1,
+    words::counted,
 };
 use loop_raft_store::machine::{HubState, Peer, PeerState, bounds::LOG_BUDGETS_FOR_WORK};
 use openraft::async_runtime::watch::WatchReceiver;

@@ -4,12 +4,42 @@ use std::sync::Arc;
 
 use futures::FutureExt;
 use loop_proto::v1;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 
-use super::Realtime;
+use super::{Realtime, Roster};
 use crate::{forward::Receipt, reply_to::Receipts};
 
 impl Realtime {
+    /// A hub says who is connected to it. `false`: something was missed, and it is to say it all.
+    pub fn heard_users(&self, hub: u64, news: v1::RealtimeUsers) -> bool {
+        self.roster_from_hub(Roster::Open, hub, news)
+    }
+
+    /// Like [`Self::heard_users`], for the people of sites.
+    pub fn heard_members(&self, hub: u64, news: v1::RealtimeUsers) -> bool {
+        self.roster_from_hub(Roster::Sites, hub, news)
+    }
+
+    /// Follows the version of this gateway's own users.
+    pub fn follow(&self) -> watch::Receiver<u64> {
+        self.follow_roster(Roster::Open)
+    }
+
+    /// Like [`Self::follow`], for the people of sites.
+    pub fn follow_members(&self) -> watch::Receiver<u64> {
+        self.follow_roster(Roster::Sites)
+    }
+
+    /// What a hub is told that knows version `since`, if any; and the version it knows then.
+    pub fn news(&self, since: Option<u64>) -> (Vec<v1::RealtimeUsers>, u64) {
+        self.roster_news(Roster::Open, since)
+    }
+
+    /// Like [`Self::news`], for the people of sites.
+    pub fn news_of_members(&self, since: Option<u64>) -> (Vec<v1::RealtimeUsers>, u64) {
+        self.roster_news(Roster::Sites, since)
+    }
+
     /// A hub passes on a message of one of its clients.
     pub fn heard_message(&self, message: v1::RealtimeMessage) {
         self.message_from_hub(&message, &mpsc::unbounded_channel().0);

@@ -9,7 +9,7 @@ use futures::future::join;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
-use super::Realtime;
+use super::{Realtime, Roster};
 use crate::{
     core::{
         list::{changes, whole_list},
@@ -57,7 +57,7 @@ impl Realtime {
         let mut state = self.state.lock();
         if state.sessions.set_follows(id) && state.users.name(id).is_some() {
             state.unlisted.insert(id);
-            self.list_due.notify_one();
+            self.signals(Roster::Open).list_due.notify_one();
         }
     }
 
@@ -66,7 +66,7 @@ impl Realtime {
         let mut told = Told::default();
         let tell = async {
             loop {
-                self.list_due.notified().await;
+                self.signals(Roster::Open).list_due.notified().await;
                 let due = self.due(&mut told);
                 self.tell_due(due, &told.list).await;
             }

@@ -4,7 +4,7 @@ use std::slice::from_ref;
 
 use loop_proto::v1;
 
-use super::{Realtime, State};
+use super::{Realtime, Roster, State};
 use crate::{
     core::{
         classic::{Envelope, Update, bounce, number},
@@ -49,7 +49,7 @@ impl Realtime {
         let began = if is_new && !update.whole { hear(true, Vec::new()) } else { None };
         let change =
             hear(update.whole, update.users).map(|change| change.max(began.unwrap_or(Change::Nothing)));
-        self.changed(&mut state, change.unwrap_or(Change::Nothing));
+        self.changed(&mut state, Roster::Open, change.unwrap_or(Change::Nothing));
         if change.is_none() {
             // It has connected another time since, and only there it has told all.
             self.settle(state, vec![id]);

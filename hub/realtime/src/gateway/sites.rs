@@ -9,9 +9,9 @@ use std::{
 
 use engineioxide::Str;
 use loop_proto::{sites::Scope, v1};
-use tokio::{sync::watch, task::yield_now, time::sleep};
+use tokio::{task::yield_now, time::sleep};
 
-use super::{Realtime, State};
+use super::{Realtime, Roster, State};
 use crate::{
     admission::SiteRules,
     core::{
@@ -98,7 +98,7 @@ impl Realtime {
         state.sessions.set_named(id, true);
         state.members.identify(id, person.key);
         state.stale_sites.insert(site);
-        self.members_changed(&state, Change::List);
+        self.changed(&mut state, Roster::Sites, Change::List);
         self.tell_all(state, &[id], &format!("{}{{\"sid\":\"{}\"}}", head('0', NAMESPACE), client.id));
         Ok(())
     }
@@ -109,7 +109,7 @@ impl Realtime {
         if change != Change::Nothing {
             state.sessions.set_named(id, false);
             state.sessions.leave_site(id, Some(self.now()));
-            self.members_changed(state, change);
+            self.changed(state, Roster::Sites, change);
         }
         change != Change::Nothing
     }
@@ -117,14 +117,6 @@ impl Realtime {
     /// A client leaves its site. Whether it was a member.
     pub(crate) fn leaves_site(&self, id: ConnectionId) -> bool {
         self.remove_member(&mut self.state.lock(), id)
-    }
-
-    pub(super) fn members_changed(&self, state: &State, change: Change) {
-        if change == Change::List {
-            self.site_lists_due.notify_one();
-        }
-        let now = state.members.version();
-        self.members_version.send_if_modified(|version| std::mem::replace(version, now) != now);
     }
 
     /// Puts out whoever may not stay: after a ban, an erasure, another list of origins, or the site's removal.
@@ -201,30 +193,11 @@ impl Realtime {
         }
     }
 
-    /// Like [`Self::heard_users`], for the people of sites.
-    pub fn heard_members(&self, hub: u64, news: v1::RealtimeUsers) -> bool {
-        let mut state = self.state.lock();
-        let change = state.members.heard(hub, news);
-        self.members_changed(&state, change.unwrap_or(Change::Nothing));
-        change.is_some()
-    }
-
-    /// Like [`Self::follow`], for the people of sites.
-    pub fn follow_members(&self) -> watch::Receiver<u64> {
-        self.members_version.subscribe()
-    }
-
-    /// Like [`Self::news`], for the people of sites.
-    pub fn news_of_members(&self, since: Option<u64>) -> (Vec<v1::RealtimeUsers>, u64) {
-        let state = self.state.lock();
-        (state.members.news(self.settings.boot, since), state.members.version())
-    }
-
     /// Tells the clients of each site its list when that changes, no more often than can be afforded. Never ends.
     pub(super) async fn tell_site_lists(&self) {
         let mut version = 0;
         loop {
-            self.site_lists_due.notified().await;
+            self.signals(Roster::Sites).list_due.notified().await;
             let mut pause = Duration::ZERO;
             for site in self.stale_sites(&mut version) {
                 pause += self.tell_site_list(site);

@@ -18,7 +18,7 @@ use super::{
         outbox::Readers,
         record::{FactsBody, Record, RecordBody},
         sessions::{self, SessionKey},
-        sites::{Entry, Key, Kind, Value},
+        sites::{DEVICES_MAX, Entry, Key, Kind, Value},
         state::HubState,
         tombstones::{Tombstone, UserTombstone},
     },
@@ -38,8 +38,6 @@ use super::{
 const DAY_S: u64 = 86_400;
 /// How long a member's history and address are kept after their last message.
 const MEMBER_DAYS: u64 = 90;
-/// The most push subscriptions of one user in a site.
-const DEVICES_MAX: usize = 5;
 
 pub(super) fn decide(state: &HubState, request: RequestId, command: SiteCommand) -> Decided {
     match command {

@@ -9,3 +9,7 @@ mod table;
 pub use entry::{Entry, Key, Kind, Value};
 pub use queue::{Destination, Queue};
 pub use table::{SiteRole, Sites};
+
+/// The most push subscriptions of one user in a site. `apply` enforces it, so another value needs a new feature level.
+#[doc(hidden)]
+pub const DEVICES_MAX: usize = 5;

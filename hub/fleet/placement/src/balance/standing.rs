@@ -47,7 +47,13 @@ impl Patience {
 
     /// Whether a peer has been away for longer than it is waited for.
     pub fn is_lost(&self, peer: &Peer) -> bool {
-        peer.attendance.away_ms(self.now).is_some_and(|ms| ms >= self.grace_ms(peer))
+        peer.attendance.away_ms(self.now).is_some_and(|ms| self.is_lost_after(peer, ms))
+    }
+
+    /// Whether an absence of this length makes a peer lost. The leader measures absences more exactly than the log does.
+    #[doc(hidden)]
+    pub fn is_lost_after(&self, peer: &Peer, away_ms: u64) -> bool {
+        away_ms >= self.grace_ms(peer)
     }
 
     /// Whether a peer's copies count: it has been there for long enough, and for most of the time, and is no stranger.
