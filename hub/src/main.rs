@@ -26,15 +26,12 @@ use loop_net::{
     log_filter,
     paths::{self, Need},
     settings,
-    signals::StopSignals,
+    signals::{StopSignals, ignore_reload_signals},
     systemd,
 };
 use metrics_exporter_prometheus::PrometheusBuilder;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-use tokio::{
-    runtime::{Builder, Runtime},
-    signal::unix::{SignalKind, signal},
-};
+use tokio::runtime::{Builder, Runtime};
 use tokio_util::sync::CancellationToken;
 
 /// As fast here as mimalloc, which keeps what was freed while the hub is idle. Its settings are in `malloc_conf.c`.
@@ -361,15 +358,6 @@ fn raise_open_files() -> u64 {
     // If it cannot be raised, the present limit stands.
     let _unchanged = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum });
     getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX)
-}
-
-/// Keeps the signals for reloading from ending the process before [`StopSignals`] listens. Tokio's handlers outlast their runtime.
-fn ignore_reload_signals() -> io::Result<()> {
-    let runtime = Builder::new_current_thread().enable_io().build()?;
-    let _entered = runtime.enter();
-    [SignalKind::hangup(), SignalKind::user_defined1(), SignalKind::user_defined2()]
-        .into_iter()
-        .try_for_each(|kind| signal(kind).map(drop))
 }
 
 /// The first signal takes the hub down gracefully, the second one at once.
