@@ -87,11 +87,9 @@ fn proto_raft_store_and_peer_use_only_proto_and_their_own_folder() {
 /// Code that another program needs belongs in a library, such as `hub/backup`.
 #[test]
 fn only_tests_depend_on_hubctl() {
-    let is_hubctl = |to: &Value| to["name"] == "loop-hubctl" && to["kind"] != "dev";
-    let mut dependents = packages();
-    dependents.retain(|package| list(&package["dependencies"]).iter().any(is_hubctl));
-    let names: Vec<&str> = dependents.iter().map(|package| text(&package["name"])).collect();
-    assert_eq!(names, ["loop-sim-tests"]);
+    let dependents = tree(&["--workspace", "--edges", "no-dev", "--invert", "loop-hubctl"]);
+    let names: Vec<&str> = dependents.lines().filter_map(|line| line.split(' ').next()).collect();
+    assert_eq!(names, ["loop-hubctl"]);
 }
 
 /// With `test = false` in its Cargo.toml a program is compiled and linked once less, and a test in it would never run.

@@ -15,7 +15,6 @@ mod assets;
 mod assist;
 mod base_url;
 mod body;
-mod compat;
 mod config;
 mod conversation;
 mod dashboard;

@@ -32,7 +32,6 @@ use loop_proto::{
     v1::{self, Endpoint},
 };
 
-pub use super::compat::parse;
 use super::{
     base_url::{self, BadHost},
     environment::Environment,
@@ -283,6 +282,25 @@ pub(crate) fn decode(
     // A removal that removes nothing needs no peer to say so.
     let removes_nothing = endpoint == Endpoint::HideMessage && door != Door::Write;
     Ok(if removes_nothing { Parsed::Nothing(call) } else { Parsed::Call(call) })
+}
+
+/// Turns a request to `endpoint` into a call, as releases up to 0.3.0 did: it carries the facts about a writer as parameters.
+/// `form` is the body of a POST, else empty.
+pub fn parse(
+    parts: &Parts,
+    head: &Head<'_>,
+    endpoint: Endpoint,
+    form: Bytes,
+    env: &dyn Environment,
+) -> Result<Parsed, Refusal> {
+    let mut parsed = decode(parts, head, endpoint, form, env)?;
+    if let Parsed::Call(asked) = &mut parsed
+        && asked.door == Door::Write
+    {
+        let client = client_of(parts, &asked.call, &asked.reply.session);
+        asked.call.note(&client);
+    }
+    Ok(parsed)
 }
 
 /// Returns who has sent a call.
