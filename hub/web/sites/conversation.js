@@ -76,6 +76,7 @@ export function conversationView(site, wanted, inbox) {
   /** @type {Frame | null} */
   let frame = null;
   let looks = 0;
+  let answeredLook = 0;
 
   /**
    * @param {Conversation} now
@@ -104,7 +105,12 @@ export function conversationView(site, wanted, inbox) {
     const reply = await ask(site.id, { show_conversation: { id, offset: NO_MESSAGES } });
     /** @type {Conversation} */
     const now = reply.conversations[0];
-    if (look !== looks || (!frame?.isBroken && JSON.stringify(now) === JSON.stringify(info))) {
+    // A newer look that is still under way is not waited for: the caller needs the frame now, to give it the focus.
+    if (look < answeredLook) {
+      return;
+    }
+    answeredLook = look;
+    if (!frame?.isBroken && JSON.stringify(now) === JSON.stringify(info)) {
       return;
     }
     drawHead(now, reply.truncated);

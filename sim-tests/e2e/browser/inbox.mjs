@@ -294,6 +294,22 @@ async function answersOnABadLine({ olga, desk, club }) {
   assert.deepEqual((await ida.reads()).filter((one) => one.private).map(({ text }) => text), ['At six', 'On Friday', 'Is there a meeting?']);
 }
 
+/** Opens the focused conversation with Enter. The inbox asks for it again meanwhile, and that answer is slow. */
+async function opensDuringARefresh(page, id) {
+  const opened = page.locator(`iframe[data-conversation="${id}"]`).waitFor();
+  let looks = 0;
+  await page.route('**/api/v1/site', async (route) => {
+    if (route.request().postDataJSON()?.action?.show_conversation?.id === id) {
+      looks += 1;
+      await (looks === 1 ? page.evaluate(() => document.dispatchEvent(new Event('visibilitychange'))) : opened);
+    }
+    await route.fallback();
+  });
+  await page.keyboard.press('Enter');
+  await opened;
+  assert.ok(looks > 1);
+}
+
 async function usesKeysAndAPhone({ olga }) {
   const { page } = olga;
   const press = (key) => page.keyboard.press(key);
@@ -305,7 +321,7 @@ async function usesKeysAndAPhone({ olga }) {
     await page.locator(`${stop}:focus-within`).waitFor();
   }
   await press('ArrowDown');
-  await press('Enter');
+  await opensDuringARefresh(page, ids[1]);
   await olga.place.locator('#message:focus').waitFor();
   await press('Escape');
   await isOn(ids[1]);
