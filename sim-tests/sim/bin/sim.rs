@@ -245,7 +245,8 @@ fn hunt_all(args: &Args) -> Result<bool> {
     let (program, began) = (own_program()?, Stopwatch::start());
     let before = args.write.as_ref().and_then(|path| std::fs::read_to_string(path).ok());
     let before = hunt::read_list(&before.unwrap_or_default());
-    let (mut left, looked_for) = (hunt::breakages(), AtomicUsize::new(0));
+    let mut left = hunt::breakages();
+    let looked_for = AtomicUsize::new(0);
     let mut results = runs::side_by_side(
         args.jobs,
         || left.next(),

@@ -49,7 +49,8 @@ pub async fn import(admin: &Admin, file: &Path, progress: Progress) -> Result<Im
     }
     let done = progress("importing", parts);
     let mut reader = open(file).map_err(unreadable)?;
-    let (mut report, mut at) = (ImportReport::default(), 0);
+    let mut report = ImportReport::default();
+    let mut at = 0;
     while let Some(part) = reader.next_part().map_err(unreadable)? {
         if at >= place.parts {
             let reply = hand_over(admin, part, place.state.clone(), at > 0).await?;

@@ -45,7 +45,8 @@ impl Examined {
         let mut notes: Vec<_> = databases().filter_map(|one| SiteNotes::load(one.path.parent()?)).collect();
         notes.sort_by_key(|notes| Reverse(notes.moment));
 
-        let (anchor, own) = (anchor_of(&stored.state, config.hub.hub_id), Moment::of(&stored.state));
+        let anchor = anchor_of(&stored.state, config.hub.hub_id);
+        let own = Moment::of(&stored.state);
         let cursors = databases().filter_map(|one| Some(Moment { record: one.cursor?, at_ms: 0 }));
         let evidence = Evidence {
             log: stored.log,
