@@ -4,15 +4,16 @@
 //! `breakages`, which nothing that ships turns on, compiles the switch in; without it [`is_on`] is constantly false
 //! and the hooks are gone. Never knows what a hook does.
 
-macro_rules! breakages {
-    ($(#[doc = $about:literal] $variant:ident = $name:literal,)+) => {
-        /// A bug that can be switched on.
+/// Defines an enum of bugs, with their names and descriptions.
+macro_rules! bug_enum {
+    ($(#[$attribute:meta])+ $bugs:ident { $($variant:ident, $name:literal, $about:literal;)+ }) => {
+        $(#[$attribute])+
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-        pub enum Breakage {
+        pub enum $bugs {
             $(#[doc = $about] $variant,)+
         }
 
-        impl Breakage {
+        impl $bugs {
             /// All of them.
             pub const ALL: &[Self] = &[$(Self::$variant),+];
 
@@ -27,6 +28,39 @@ macro_rules! breakages {
             pub const fn about(self) -> &'static str {
                 match self {
                     $(Self::$variant => $about.trim_ascii(),)+
+                }
+            }
+
+            /// The one of that name.
+            pub fn from_name(name: &str) -> Option<Self> {
+                Self::ALL.iter().copied().find(|bug| bug.name() == name)
+            }
+        }
+    };
+}
+
+/// Defines `Bug` from both lists, and `Breakage` from the first. That enum was released as exhaustive, so it must not grow.
+macro_rules! breakages {
+    (
+        $(#[doc = $about:literal] $variant:ident = $name:literal,)+
+        @internal
+        $(#[doc = $new_about:literal] $new_variant:ident = $new_name:literal,)+
+    ) => {
+        bug_enum! {
+            /// A bug that can be switched on.
+            Breakage { $($variant, $name, $about;)+ }
+        }
+
+        bug_enum! {
+            /// Any bug that a simulation can switch on, including those that [`Breakage`] does not offer.
+            #[doc(hidden)]
+            Bug { $($variant, $name, $about;)+ $($new_variant, $new_name, $new_about;)+ }
+        }
+
+        impl From<Breakage> for Bug {
+            fn from(breakage: Breakage) -> Self {
+                match breakage {
+                    $(Breakage::$variant => Self::$variant,)+
                 }
             }
         }
@@ -184,6 +218,9 @@ breakages! {
     SharedFileReleased = "shared-file-released",
     /// A peer that is short of space gives up a copy although too few others stay.
     EvictedTooEarly = "evicted-too-early",
+
+    // New bugs go below this marker.
+    @internal
     /// An archive-only peer does not get what only volunteers hold.
     VolunteerDataUnarchived = "volunteer-data-unarchived",
     /// Status counts on a volunteer's copy that is out of reach.
@@ -194,28 +231,41 @@ breakages! {
     AbandonedRecoveryWins = "abandoned-recovery-wins",
 }
 
-impl Breakage {
-    /// The one of that name.
-    pub fn from_name(name: &str) -> Option<Self> {
-        Self::ALL.iter().copied().find(|breakage| breakage.name() == name)
+impl Bug {
+    /// Switches a bug on for this thread, and the previous one off.
+    #[cfg(feature = "breakages")]
+    pub fn switch_on(bug: Option<Self>) {
+        ON.set(bug);
+    }
+
+    /// Returns whether this bug is switched on for this thread.
+    #[cfg(feature = "breakages")]
+    pub fn is_on(self) -> bool {
+        ON.get() == Some(self)
+    }
+
+    /// Returns false, because the switch is not compiled in.
+    #[cfg(not(feature = "breakages"))]
+    pub const fn is_on(self) -> bool {
+        false
     }
 }
 
 #[cfg(feature = "breakages")]
 thread_local! {
-    static ON: std::cell::Cell<Option<Breakage>> = const { std::cell::Cell::new(None) };
+    static ON: std::cell::Cell<Option<Bug>> = const { std::cell::Cell::new(None) };
 }
 
 /// Switches one on, on this thread, and whichever was on off.
 #[cfg(feature = "breakages")]
 pub fn switch_on(breakage: Option<Breakage>) {
-    ON.set(breakage);
+    Bug::switch_on(breakage.map(Bug::from));
 }
 
 /// Whether it is on, on this thread.
 #[cfg(feature = "breakages")]
 pub fn is_on(breakage: Breakage) -> bool {
-    ON.get() == Some(breakage)
+    Bug::from(breakage).is_on()
 }
 
 /// Never: the switch is not compiled in.
@@ -232,15 +282,15 @@ mod tests {
 
     #[test]
     fn every_breakage_is_found_by_its_own_name_and_says_what_it_breaks() {
-        let names: BTreeSet<&str> = Breakage::ALL.iter().map(|breakage| breakage.name()).collect();
-        assert_eq!(names.len(), Breakage::ALL.len());
-        for breakage in Breakage::ALL {
+        let names: BTreeSet<&str> = Bug::ALL.iter().map(|breakage| breakage.name()).collect();
+        assert_eq!(names.len(), Bug::ALL.len());
+        for breakage in Bug::ALL {
             let kebab = |c: char| c.is_ascii_lowercase() || c == '-';
             assert!(breakage.name().chars().all(kebab), "{}", breakage.name());
-            assert_eq!(Breakage::from_name(breakage.name()), Some(*breakage));
+            assert_eq!(Bug::from_name(breakage.name()), Some(*breakage));
             assert!(breakage.about().ends_with('.') && !breakage.about().contains('\n'));
         }
-        assert_eq!(Breakage::from_name("nothing"), None);
+        assert_eq!(Bug::from_name("nothing"), None);
     }
 
     #[cfg(feature = "breakages")]

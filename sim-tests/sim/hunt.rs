@@ -4,7 +4,7 @@
 
 use std::{fmt::Write, io, path::Path};
 
-use loop_proto::breakage::Breakage;
+use loop_proto::breakage::Bug;
 
 use crate::{
     runs::{self, Order},
@@ -35,84 +35,82 @@ const SNAPSHOTS: (&str, &[&str]) = ("from-snapshots", ONE_STATE);
 
 /// The story in which a bug shows soonest, and the rules that are there to notice it, as what is printed of a breach begins.
 /// If another one notices, that is luck: it shows nothing about the net.
-const fn expected(breakage: Breakage) -> (&'static str, &'static [&'static str]) {
+const fn expected(breakage: Bug) -> (&'static str, &'static [&'static str]) {
     match breakage {
-        Breakage::AckBeforeCommit | Breakage::ForgottenSession => ("undrafted", USERS),
-        Breakage::WindowMissesFacts => ("undrafted", &[FORUMS]),
-        Breakage::OneOpinion => ("omissions", &[FORUMS]),
-        Breakage::CursorBeforeData | Breakage::FactsWithoutCursor | Breakage::FeedSkipsToLive => {
-            ("primary-lost", COPIES)
-        }
-        Breakage::EpochNotRaised => ("primary-lost", &["one primary"]),
-        Breakage::EpochUnchecked => ("liars", &["one primary"]),
-        Breakage::ConformUnchecked | Breakage::KindUnchecked | Breakage::ForumUnchecked => LIES,
-        Breakage::MessageUnchecked | Breakage::ColumnsUnchecked | Breakage::TextUnchecked => LIES,
-        Breakage::PlaceUnchecked | Breakage::SessionUnchecked | Breakage::ReceiptUnchecked => LIES,
+        Bug::AckBeforeCommit | Bug::ForgottenSession => ("undrafted", USERS),
+        Bug::WindowMissesFacts => ("undrafted", &[FORUMS]),
+        Bug::OneOpinion => ("omissions", &[FORUMS]),
+        Bug::CursorBeforeData | Bug::FactsWithoutCursor | Bug::FeedSkipsToLive => ("primary-lost", COPIES),
+        Bug::EpochNotRaised => ("primary-lost", &["one primary"]),
+        Bug::EpochUnchecked => ("liars", &["one primary"]),
+        Bug::ConformUnchecked | Bug::KindUnchecked | Bug::ForumUnchecked => LIES,
+        Bug::MessageUnchecked | Bug::ColumnsUnchecked | Bug::TextUnchecked => LIES,
+        Bug::PlaceUnchecked | Bug::SessionUnchecked | Bug::ReceiptUnchecked => LIES,
         // Whether a message that is gone on with was unfinished still, the log alone does not tell.
-        Breakage::MissingUnchecked => ("liars", &[ANSWERS, FORUMS]),
-        Breakage::RepetitionBelieved | Breakage::RefusalBelieved => ("liars", &[ANSWERED, FORUMS]),
-        Breakage::RemovalPassedOver => ("liars", &[FORUMS]),
-        Breakage::FinishedHidden => ("undrafted", &[FORUMS]),
-        Breakage::CutOverByWallClock => ("vitess-16563", &["nothing is logged as an error"]),
-        Breakage::EffectLostAtElection => ("migration", &["not every replica has everything within 120s"]),
-        Breakage::TrimPastSeeding => ("target-away", &[RESTARTED]),
-        Breakage::ChangeHalfDone => ("half-done-change", &["not a new hub votes within 60s"]),
-        Breakage::GapForgotten => ("beyond-retention", COPIES),
-        Breakage::StagedFactsDropped => ("drain", COPIES),
-        Breakage::DuplicateOnResend => ("re-sent-commits", &["one answer"]),
-        Breakage::LostSync => ("failover", &[STOPPED]),
+        Bug::MissingUnchecked => ("liars", &[ANSWERS, FORUMS]),
+        Bug::RepetitionBelieved | Bug::RefusalBelieved => ("liars", &[ANSWERED, FORUMS]),
+        Bug::RemovalPassedOver => ("liars", &[FORUMS]),
+        Bug::FinishedHidden => ("undrafted", &[FORUMS]),
+        Bug::CutOverByWallClock => ("vitess-16563", &["nothing is logged as an error"]),
+        Bug::EffectLostAtElection => ("migration", &["not every replica has everything within 120s"]),
+        Bug::TrimPastSeeding => ("target-away", &[RESTARTED]),
+        Bug::ChangeHalfDone => ("half-done-change", &["not a new hub votes within 60s"]),
+        Bug::GapForgotten => ("beyond-retention", COPIES),
+        Bug::StagedFactsDropped => ("drain", COPIES),
+        Bug::DuplicateOnResend => ("re-sent-commits", &["one answer"]),
+        Bug::LostSync => ("failover", &[STOPPED]),
         // openraft's own assertions are there for it.
-        Breakage::VoteNotDurable => ("power-cuts", &["panicked", "the run's process fell"]),
-        Breakage::TornWriteTaken => ("nats-7564", &[STOPPED, "hubs hold one state", "one log"]),
-        Breakage::LeadRestored => ("leader-restart", ONE_STATE),
-        Breakage::IdReuseAfterFailover | Breakage::SnapshotForgetsRequests => SNAPSHOTS,
-        Breakage::SnapshotForgetsSessions => SNAPSHOTS,
-        Breakage::TimeFalls => ("clocks", &["ids are dense and increase"]),
-        Breakage::UnfencedRead => ("cut-off-leader", &[FORUMS]),
-        Breakage::UnconfirmedLead => ("outvoted-leader", &[FORUMS]),
-        Breakage::LastCopyRemoved => ("late-removals", TAKEN),
-        Breakage::OutdatedLetGo => ("outdated-copies", &["an outdated copy stays"]),
-        Breakage::GapNotNoted => ("complete-copy-returns", &["copies follow the log", "replicas agree"]),
-        Breakage::ReplacedLetGoEarly => ("migration", TAKEN),
-        Breakage::NewcomerCounts => ("guests", TAKEN),
-        Breakage::AttendanceForgotten => ("leader-changes-while-away", &["an absence outlives its leaders"]),
-        Breakage::LastCopyWaits => ("last-copy", &["not the last copy is copied within 90s"]),
-        Breakage::NotReinstated => ("successor-leaves", &["not the replaced one serves again within 60s"]),
-        Breakage::RackDeadline => ("calm", &["not all well within 10s"]),
-        Breakage::NoQuorumProbe => ("minority-leader", &["not another hub leads within 9s"]),
-        Breakage::HealthByPing => ("silent-peer", &["health means progress"]),
-        Breakage::FirstDigestWins => ("no-confirmed-copy", &[LIAR_FIRST]),
-        Breakage::BanIgnored | Breakage::PurgeNotResumed => ("troll", &[ANSWERED]),
-        Breakage::TombstonesIgnored => ("erasure", &["nothing erased is shown"]),
-        Breakage::DraftKeepsEpoch => ("night", DRAFTS),
-        Breakage::DraftPassesTasks | Breakage::DraftIgnoresSession | Breakage::DraftIgnoresMessage => RACE,
-        Breakage::DraftIgnoresForum | Breakage::DraftIgnoresNames => RACE,
-        Breakage::RemovalsUnreplayed => ("events", &["events keep a list true"]),
-        Breakage::EventsUnfiltered => ("events", &["events keep secrets"]),
-        Breakage::ConfinementIgnored => ("confined", &["nothing confined reaches a volunteer"]),
-        Breakage::ConfinedUnarchived => ("lost-hubs", &["the archive has everything"]),
-        Breakage::ArchiveSkipsEntries | Breakage::ArchiveDeletedEarly | Breakage::ArchiveReusesStale => LOSS,
-        Breakage::IdsReusedAfterLoss => LOSS,
-        Breakage::VolunteerDataUnarchived | Breakage::AbsentCopyCounted => PROMISE,
-        Breakage::ChangedMessageLost => ("promises", &["a changed message survives"]),
-        Breakage::AbandonedRecoveryWins => ("promises", &["an abandoned recovery never wins"]),
-        Breakage::SharedFileReleased => ("disk-limits", &["no limit costs an image"]),
-        Breakage::EvictedTooEarly => ("disk-limits", TAKEN),
-        Breakage::JumpBelieved => ("wrong-clocks", &["nothing expires early"]),
-        Breakage::SeedUnchecked => ("rot", &["a bad copy never spreads"]),
-        Breakage::DamageLeft => ("rot", &["a bad copy is replaced while a good one is reachable"]),
-        Breakage::FullForumClosed => ("empty-forums", &["only empty forums are closed"]),
+        Bug::VoteNotDurable => ("power-cuts", &["panicked", "the run's process fell"]),
+        Bug::TornWriteTaken => ("nats-7564", &[STOPPED, "hubs hold one state", "one log"]),
+        Bug::LeadRestored => ("leader-restart", ONE_STATE),
+        Bug::IdReuseAfterFailover | Bug::SnapshotForgetsRequests => SNAPSHOTS,
+        Bug::SnapshotForgetsSessions => SNAPSHOTS,
+        Bug::TimeFalls => ("clocks", &["ids are dense and increase"]),
+        Bug::UnfencedRead => ("cut-off-leader", &[FORUMS]),
+        Bug::UnconfirmedLead => ("outvoted-leader", &[FORUMS]),
+        Bug::LastCopyRemoved => ("late-removals", TAKEN),
+        Bug::OutdatedLetGo => ("outdated-copies", &["an outdated copy stays"]),
+        Bug::GapNotNoted => ("complete-copy-returns", &["copies follow the log", "replicas agree"]),
+        Bug::ReplacedLetGoEarly => ("migration", TAKEN),
+        Bug::NewcomerCounts => ("guests", TAKEN),
+        Bug::AttendanceForgotten => ("leader-changes-while-away", &["an absence outlives its leaders"]),
+        Bug::LastCopyWaits => ("last-copy", &["not the last copy is copied within 90s"]),
+        Bug::NotReinstated => ("successor-leaves", &["not the replaced one serves again within 60s"]),
+        Bug::RackDeadline => ("calm", &["not all well within 10s"]),
+        Bug::NoQuorumProbe => ("minority-leader", &["not another hub leads within 9s"]),
+        Bug::HealthByPing => ("silent-peer", &["health means progress"]),
+        Bug::FirstDigestWins => ("no-confirmed-copy", &[LIAR_FIRST]),
+        Bug::BanIgnored | Bug::PurgeNotResumed => ("troll", &[ANSWERED]),
+        Bug::TombstonesIgnored => ("erasure", &["nothing erased is shown"]),
+        Bug::DraftKeepsEpoch => ("night", DRAFTS),
+        Bug::DraftPassesTasks | Bug::DraftIgnoresSession | Bug::DraftIgnoresMessage => RACE,
+        Bug::DraftIgnoresForum | Bug::DraftIgnoresNames => RACE,
+        Bug::RemovalsUnreplayed => ("events", &["events keep a list true"]),
+        Bug::EventsUnfiltered => ("events", &["events keep secrets"]),
+        Bug::ConfinementIgnored => ("confined", &["nothing confined reaches a volunteer"]),
+        Bug::ConfinedUnarchived => ("lost-hubs", &["the archive has everything"]),
+        Bug::ArchiveSkipsEntries | Bug::ArchiveDeletedEarly | Bug::ArchiveReusesStale => LOSS,
+        Bug::IdsReusedAfterLoss => LOSS,
+        Bug::VolunteerDataUnarchived | Bug::AbsentCopyCounted => PROMISE,
+        Bug::ChangedMessageLost => ("promises", &["a changed message survives"]),
+        Bug::AbandonedRecoveryWins => ("promises", &["an abandoned recovery never wins"]),
+        Bug::SharedFileReleased => ("disk-limits", &["no limit costs an image"]),
+        Bug::EvictedTooEarly => ("disk-limits", TAKEN),
+        Bug::JumpBelieved => ("wrong-clocks", &["nothing expires early"]),
+        Bug::SeedUnchecked => ("rot", &["a bad copy never spreads"]),
+        Bug::DamageLeft => ("rot", &["a bad copy is replaced while a good one is reachable"]),
+        Bug::FullForumClosed => ("empty-forums", &["only empty forums are closed"]),
     }
 }
 
 /// The bugs that can be switched on. `LeadRestored` has no effect, and exists only because it was released.
 #[doc(hidden)]
-pub fn breakages() -> impl Iterator<Item = &'static Breakage> {
-    Breakage::ALL.iter().filter(|breakage| **breakage != Breakage::LeadRestored)
+pub fn breakages() -> impl Iterator<Item = &'static Bug> {
+    Bug::ALL.iter().filter(|breakage| **breakage != Bug::LeadRestored)
 }
 
 /// Whether a run with the bug has shown it: a rule that is there for it was broken.
-pub fn is_noticed(breakage: Breakage, outcome: &Outcome) -> bool {
+pub fn is_noticed(breakage: Bug, outcome: &Outcome) -> bool {
     let by = outcome.failure.as_deref().map(noticed_by);
     by.is_some_and(|by| expected(breakage).1.contains(&by.as_str()))
 }
@@ -121,7 +119,7 @@ pub fn is_noticed(breakage: Breakage, outcome: &Outcome) -> bool {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Found {
     /// The bug.
-    pub breakage: Breakage,
+    pub breakage: Bug,
     /// The story.
     pub scenario: String,
     /// A seed of it that failed.
@@ -135,7 +133,7 @@ pub struct Found {
 pub fn hunt(
     program: &Path,
     jobs: usize,
-    breakage: Breakage,
+    breakage: Bug,
     mut tell: impl FnMut(&Outcome),
 ) -> io::Result<Option<Found>> {
     let own = expected(breakage).0;
@@ -153,7 +151,7 @@ pub fn hunt(
 }
 
 /// The same, but looks first where the bug was noticed before.
-pub fn find(program: &Path, breakage: Breakage, before: Option<&Found>) -> io::Result<Option<Found>> {
+pub fn find(program: &Path, breakage: Bug, before: Option<&Found>) -> io::Result<Option<Found>> {
     if let Some(Found { scenario, seed, .. }) = before {
         let outcome = Order { scenario, seed: *seed, broken: Some(breakage) }.run(program)?;
         if let Some(found) = found_in(program, breakage, &outcome)? {
@@ -163,7 +161,7 @@ pub fn find(program: &Path, breakage: Breakage, before: Option<&Found>) -> io::R
     hunt(program, 1, breakage, |_| {})
 }
 
-fn found_in(program: &Path, breakage: Breakage, outcome: &Outcome) -> io::Result<Option<Found>> {
+fn found_in(program: &Path, breakage: Bug, outcome: &Outcome) -> io::Result<Option<Found>> {
     let Outcome { scenario, seed, failure: Some(failure), .. } = outcome else { return Ok(None) };
     if !is_noticed(breakage, outcome) {
         return Ok(None);
@@ -207,7 +205,7 @@ pub fn read_list(text: &str) -> Vec<Found> {
     let row = |line: &str| {
         let cells: Vec<&str> = line.split('|').map(str::trim).collect();
         let [_, name, _, scenario, seed, by, _] = cells[..] else { return None };
-        let (breakage, seed) = (Breakage::from_name(name)?, seed.parse().ok()?);
+        let (breakage, seed) = (Bug::from_name(name)?, seed.parse().ok()?);
         Some(Found { breakage, scenario: scenario.to_owned(), seed, by: by.to_owned() })
     };
     text.lines().filter_map(row).collect()
@@ -220,7 +218,7 @@ mod tests {
     #[test]
     fn the_list_says_what_was_found_and_is_read_back() {
         let found = |breakage, seed| Found { breakage, scenario: "calm".into(), seed, by: "one log".into() };
-        let all = [found(Breakage::LostSync, 3), found(Breakage::TimeFalls, 17)];
+        let all = [found(Bug::LostSync, 3), found(Bug::TimeFalls, 17)];
         assert_eq!(read_list(&list(&all)), all);
     }
 
@@ -241,7 +239,7 @@ mod tests {
 
     #[test]
     fn every_bug_has_a_story_that_there_is() {
-        for breakage in Breakage::ALL {
+        for breakage in Bug::ALL {
             assert!(crate::world::scenario::find(expected(*breakage).0).is_some(), "{}", breakage.name());
         }
     }

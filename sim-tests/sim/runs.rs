@@ -12,7 +12,7 @@ use std::{
     time::Duration,
 };
 
-use loop_proto::breakage::Breakage;
+use loop_proto::breakage::Bug;
 use parking_lot::Mutex;
 use rustix::process::{Pid, Signal, kill_process};
 
@@ -26,7 +26,7 @@ pub struct Order<'a> {
     /// Its seed.
     pub seed: u64,
     /// What is broken on purpose.
-    pub broken: Option<Breakage>,
+    pub broken: Option<Bug>,
 }
 
 impl Order<'_> {

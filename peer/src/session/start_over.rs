@@ -4,11 +4,7 @@
 use std::{io, sync::Arc};
 
 use anyhow::Context;
-use loop_proto::{
-    breakage::{self, Breakage},
-    ids::ForumId,
-    v1,
-};
+use loop_proto::{breakage::Bug, ids::ForumId, v1};
 use tokio_util::sync::CancellationToken;
 
 use super::{
@@ -65,7 +61,7 @@ pub(super) async fn attempt(peer: &mut Peer, welcome: &v1::Welcome, shutdown: &C
     };
     // A recovery from a damaged log names no Raft entry. It keeps what happened after its last record, so nothing is undone for it.
     let from_archive = welcome.forgotten.filter(|recovery| recovery.from_index > 0);
-    peer.backend.set_recovery(from_archive.filter(|_| !breakage::is_on(Breakage::ChangedMessageLost)));
+    peer.backend.set_recovery(from_archive.filter(|_| !Bug::ChangedMessageLost.is_on()));
     let cursor = header.cursor;
     let installed = seeding::install(&peer.transfer, header, part.clone(), &Arc::default(), shutdown).await;
     let _ = peer.transfer.io.blocking.run(move || part.remove()).await;

@@ -4,7 +4,7 @@ use std::{process::ExitCode, time::Instant};
 
 use anyhow::{Result, bail};
 use clap::Parser;
-use loop_proto::breakage::{self, Breakage};
+use loop_proto::breakage::Bug;
 use loop_sim_tests::{
     ended::ended,
     months::{
@@ -70,8 +70,8 @@ fn start(args: &Args) -> Result<bool> {
         },
     };
     if let Some(name) = &args.r#break {
-        let Some(bug) = Breakage::from_name(name) else { bail!("there is no bug `{name}`") };
-        breakage::switch_on(Some(bug));
+        let Some(bug) = Bug::from_name(name) else { bail!("there is no bug `{name}`") };
+        Bug::switch_on(Some(bug));
     }
     let mut fine = true;
     for scenario in chosen {

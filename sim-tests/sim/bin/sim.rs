@@ -15,7 +15,7 @@ use clap::{
     Parser,
     builder::{PossibleValue, PossibleValuesParser},
 };
-use loop_proto::breakage::Breakage;
+use loop_proto::breakage::Bug;
 use loop_sim_tests::{
     ended::ended,
     hunt,
@@ -66,7 +66,7 @@ struct Args {
 }
 
 fn breakages() -> PossibleValuesParser {
-    let one = |breakage: &Breakage| PossibleValue::new(breakage.name()).help(breakage.about());
+    let one = |breakage: &Bug| PossibleValue::new(breakage.name()).help(breakage.about());
     let all = PossibleValue::new(ALL).help("Each in turn, until it is noticed.");
     PossibleValuesParser::new(hunt::breakages().map(one).chain([all]))
 }
@@ -113,7 +113,7 @@ fn start(args: &Args) -> Result<bool> {
     if args.r#break.as_deref() == Some(ALL) {
         return hunt_all(args);
     }
-    let broken = args.r#break.as_deref().and_then(Breakage::from_name);
+    let broken = args.r#break.as_deref().and_then(Bug::from_name);
     let Some(scenario) = scenario::find(&args.scenario) else {
         bail!("there is no story `{}`; --scenario list names them", args.scenario);
     };
@@ -123,7 +123,7 @@ fn start(args: &Args) -> Result<bool> {
     }
 }
 
-fn one(args: &Args, scenario: &scenario::Scenario, seed: u64, broken: Option<Breakage>) -> Result<bool> {
+fn one(args: &Args, scenario: &scenario::Scenario, seed: u64, broken: Option<Bug>) -> Result<bool> {
     let began = Stopwatch::start();
     let clocks = simulated_clocks()?;
     let outcome = report::run(scenario, seed, args.trace, broken);
@@ -188,7 +188,7 @@ fn own_program() -> Result<PathBuf> {
     std::env::current_exe().context("where this program is")
 }
 
-fn many(args: &Args, broken: Option<Breakage>) -> Result<bool> {
+fn many(args: &Args, broken: Option<Bug>) -> Result<bool> {
     let began = Stopwatch::start();
     let seeds = args.first..args.first.saturating_add(args.seeds);
     let orders = seeds.map(|seed| Order { scenario: &args.scenario, seed, broken });

@@ -1,6 +1,6 @@
 //! The net catches: a bug that is switched on is noticed.
 
-use loop_proto::breakage::Breakage;
+use loop_proto::breakage::Bug;
 use loop_sim_tests::{
     hunt::{self, Found},
     runs::{self, Order},
@@ -16,8 +16,8 @@ fn listed() -> Vec<Found> {
 
 #[test]
 fn every_bug_is_in_the_list() {
-    let listed: Vec<Breakage> = listed().into_iter().map(|found| found.breakage).collect();
-    let all: Vec<Breakage> = hunt::breakages().copied().collect();
+    let listed: Vec<Bug> = listed().into_iter().map(|found| found.breakage).collect();
+    let all: Vec<Bug> = hunt::breakages().copied().collect();
     assert_eq!(listed, all, "`make breakages` writes sim-tests/sim/breakages.md anew");
 }
 

@@ -6,10 +6,7 @@ use std::{
     process::Command,
 };
 
-use loop_proto::{
-    breakage::{self, Breakage},
-    time::millis,
-};
+use loop_proto::{breakage::Bug, time::millis};
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -61,7 +58,7 @@ pub struct Outcome {
 
 impl Outcome {
     /// Of a run of which nothing is known yet.
-    pub fn of(scenario: &str, seed: u64, broken: Option<Breakage>) -> Self {
+    pub fn of(scenario: &str, seed: u64, broken: Option<Bug>) -> Self {
         let broken = broken.map(|breakage| breakage.name().to_owned());
         Self { scenario: scenario.to_owned(), seed, broken, ..Self::default() }
     }
@@ -89,11 +86,11 @@ pub fn commit() -> String {
 }
 
 /// Tells `scenario` from `seed`, in a system that is whole unless it is to be broken.
-pub fn run(scenario: &Scenario, seed: u64, prints: bool, broken: Option<Breakage>) -> Outcome {
+pub fn run(scenario: &Scenario, seed: u64, prints: bool, broken: Option<Bug>) -> Outcome {
     // The whole world is one thread.
-    breakage::switch_on(broken);
+    Bug::switch_on(broken);
     let outcome = tell(scenario, Outcome::of(scenario.name, seed, broken), prints);
-    breakage::switch_on(None);
+    Bug::switch_on(None);
     outcome
 }
 

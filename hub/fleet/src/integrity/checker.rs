@@ -14,7 +14,7 @@ use std::{
 
 use loop_hub_consensus::log::{AgreedLog, PROPOSE_WITHIN, ProposeError, Stale};
 use loop_proto::{
-    breakage::{self, Breakage},
+    breakage::Bug,
     ids::{ForumId, PeerId},
     import_file::ROWS_BYTES_MAX,
     v1::{self, command, rows_request},
@@ -187,7 +187,7 @@ impl<'a> Checker<'a> {
                 }
                 self.restore(&page.rows, &mut found.missing).await?;
                 self.fetch_missing(donors, &mut found.missing).await?;
-                if !breakage::is_on(Breakage::ChangedMessageLost) {
+                if !Bug::ChangedMessageLost.is_on() {
                     self.repeat_lost_changes(donors, &mut found.missing).await?;
                 }
                 report.lost += found.missing.len() as u64;

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use loop_atomjump::dates;
 use loop_proto::{
-    breakage::{self, Breakage},
+    breakage::Bug,
     ids::PeerId,
     v1::{self, ArchiveCondition},
     words::counted,
@@ -50,7 +50,7 @@ impl Unarchived {
 
     fn add(&mut self, has_connected_holder: bool) {
         self.all += 1;
-        self.offline += u64::from(!has_connected_holder && !breakage::is_on(Breakage::AbsentCopyCounted));
+        self.offline += u64::from(!has_connected_holder && !Bug::AbsentCopyCounted.is_on());
     }
 }
 

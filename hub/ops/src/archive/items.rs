@@ -7,13 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use loop_archive::{Generation, files_of};
 use loop_hub_fleet::leader::guessed_size;
-use loop_proto::{
-    breakage::{self, Breakage},
-    content::ContentHash,
-    ids::ForumId,
-    v1,
-    words::counted,
-};
+use loop_proto::{breakage::Bug, content::ContentHash, ids::ForumId, v1, words::counted};
 use loop_raft_store::machine::{ContentFile, HubState};
 
 /// A quarter of a peer's space stays free for segments and for the next generation, but never more than this.
@@ -74,7 +68,7 @@ impl Coverage {
         with_optional: bool,
         sizes: &BTreeMap<ForumId, u64>,
     ) -> Vec<Item> {
-        let with_optional = with_optional && !breakage::is_on(Breakage::VolunteerDataUnarchived);
+        let with_optional = with_optional && !Bug::VolunteerDataUnarchived.is_on();
         let users = Item {
             source: Source::Rows { forum_id: 0, newest_record: state.directory_newest() },
             is_optional: false,

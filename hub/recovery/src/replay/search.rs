@@ -12,11 +12,7 @@ use std::{
 use anyhow::{Result, bail, ensure};
 use loop_archive::{CURRENT_FOR, Cipher, Error, Folder, Generation, Item, Store};
 use loop_atomjump::dates::utc;
-use loop_proto::{
-    breakage::{self, Breakage},
-    ids::PeerId,
-    v1,
-};
+use loop_proto::{breakage::Bug, ids::PeerId, v1};
 use loop_raft_store::machine::{HubState, level};
 use tokio::{
     sync::mpsc,
@@ -359,7 +355,7 @@ impl<'a> Search<'a> {
         let choices: String = histories.iter().map(choice).collect();
         match self.chosen {
             None => ensure!(
-                histories.len() <= 1 || breakage::is_on(Breakage::AbandonedRecoveryWins),
+                histories.len() <= 1 || Bug::AbandonedRecoveryWins.is_on(),
                 "the archives have diverged: each of these histories may have writes that the others lack. Choose one, and run \
                  this again with its option{choices}"
             ),
