@@ -2,7 +2,6 @@
 //!
 //! The encodings cannot change: old peers would drop new columns, and digests and fingerprints cover today's bytes.
 
-mod compat;
 pub(crate) mod mentions;
 pub mod post;
 mod wire;

@@ -1,12 +1,14 @@
 //! What somebody sends to write a message, and the form of AtomJump's in which the log stores that.
 
+mod compat;
+
 use loop_proto::{
     ids::MessageId,
     php_params::{self, Params},
     v1,
 };
 
-pub use super::compat::{
+pub use self::compat::{
     remove_name, remove_recipient, remove_typing_id, set_forum, set_recipient, set_reply_name,
     set_team_as_recipient,
 };
@@ -20,7 +22,7 @@ use crate::{
 /// Stands for a site's staff in a form. No session has this address.
 const STAFF: &str = "0.0.0.0";
 /// Marks a row to a site's owner as one for the whole team. No session has this address either.
-pub(super) const TEAM: &str = "0.0.0.1";
+const TEAM: &str = "0.0.0.1";
 
 /// Whom a post is for.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -2,7 +2,7 @@
 
 use loop_proto::{php_params, v1};
 
-use super::post::{Post, Recipient, TEAM};
+use super::{Post, Recipient, TEAM};
 
 impl Post {
     /// Gives it another recipient, also in its request.
