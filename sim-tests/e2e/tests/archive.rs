@@ -261,6 +261,8 @@ async fn a_volunteer_keeps_what_a_server_from_an_old_archive_has_forgotten() -> 
     let [old, scrap] = ["old", "scrap"].map(|name| folder.path().join(name));
     let (key, mut peer, ann) =
         (Key::of(&hub).await?, hub.add_volunteer("vera").await?, Person::new(&hub.url, "Ann", 1)?);
+    // Only a peer that has seen a forum from its beginning knows that it never had a password.
+    settled(&hub, 2).await?;
     ann.write("tea", "remembered").await?;
     settled(&hub, 2).await?;
     peer.kill().await?;

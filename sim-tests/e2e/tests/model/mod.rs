@@ -11,11 +11,13 @@ mod reference;
 mod sleepers;
 mod world;
 
-use std::{env, time::Duration};
+use std::{env, thread, time::Duration};
 
 use anyhow::{Context, Result};
-use futures::future::try_join_all;
-use tokio::time::{Instant, sleep};
+use tokio::{
+    runtime::Runtime,
+    time::{Instant, sleep},
+};
 
 use self::world::World;
 
@@ -51,32 +53,40 @@ async fn run(seed: u64, steps: usize) -> Result<()> {
     Ok(())
 }
 
-async fn with_each_seed(steps: usize, run: impl AsyncFn(u64, usize) -> Result<()>) -> Result<()> {
+fn with_each_seed(steps: usize, run: impl AsyncFn(u64, usize) -> Result<()> + Sync) -> Result<()> {
     let steps = env::var("MODEL_STEPS").map_or(Ok(steps), |steps| steps.parse())?;
     let seeds = env::var("MODEL_SEEDS").unwrap_or_else(|_| "1,2,3".to_owned());
     // Most of the time is spent waiting for the leader's next pass.
-    let run = async |seed: &str| {
-        run(seed.parse()?, steps).await.with_context(|| format!("with MODEL_SEEDS={seed}"))
+    // Each seed has its own thread: a hub would close one seed's new connection while another seed blocks the thread.
+    let runtime = Runtime::new()?;
+    let run = |seed: &str| {
+        runtime.block_on(run(seed.parse()?, steps)).with_context(|| format!("with MODEL_SEEDS={seed}"))
     };
-    try_join_all(seeds.split(',').map(run)).await.map(drop)
+    thread::scope(|scope| {
+        let mut threads = Vec::new();
+        for seed in seeds.split(',') {
+            threads.push(scope.spawn(move || run(seed)));
+        }
+        threads.into_iter().try_for_each(|thread| thread.join().expect("no seed panics"))
+    })
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn everybody_sees_what_the_model_says_and_nothing_deleted_stays() -> Result<()> {
-    with_each_seed(STEPS, run).await
+#[test]
+fn everybody_sees_what_the_model_says_and_nothing_deleted_stays() -> Result<()> {
+    with_each_seed(STEPS, run)
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn private_sites_stay_private_and_whole_through_restores_and_recoveries() -> Result<()> {
-    with_each_seed(STEPS / 5, continuity::run).await
+#[test]
+fn private_sites_stay_private_and_whole_through_restores_and_recoveries() -> Result<()> {
+    with_each_seed(STEPS / 5, continuity::run)
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_conversation_follows_its_person_through_logins_bans_and_erasures() -> Result<()> {
-    with_each_seed(STEPS / 2, identity::run).await
+#[test]
+fn a_conversation_follows_its_person_through_logins_bans_and_erasures() -> Result<()> {
+    with_each_seed(STEPS / 2, identity::run)
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn people_are_erased_while_their_writes_wait_for_a_sleeping_peer() -> Result<()> {
-    with_each_seed(STEPS / 10, sleepers::run).await
+#[test]
+fn people_are_erased_while_their_writes_wait_for_a_sleeping_peer() -> Result<()> {
+    with_each_seed(STEPS / 10, sleepers::run)
 }
