@@ -54,7 +54,11 @@ pub async fn examine(config: &HubConfig, env: &Environment, file: Option<&Path>)
         let is_fitted = line.said.contains(REPLACE) && advice::is_alone(&config.consensus());
         report.add(
             hub,
-            if is_fitted { Line::wrong(line.what, advice::cause(&line.said), advice::RECOVER) } else { line },
+            if is_fitted {
+                Line::wrong(line.what, advice::cause(&line.said), advice::remedy(true))
+            } else {
+                line
+            },
         );
     }
     if let Some(assist) = &config.assist {

@@ -10,6 +10,10 @@ use loop_raft_store::log_store::REPLACE;
 pub const RECOVER: &str = "stop the hub, and run its usual command line with `recover --backup DIR` at the end, as in `loop-hub \
     --standalone recover --backup DIR`. Leave out --backup if there is none";
 
+/// Follows [`RECOVER`] if the replicated state may be damaged, because an archive is newer than any backup.
+pub const PREFER_ARCHIVE: &str = "If the Raft log or a snapshot is affected, and peers keep the archive, that loses less: move the \
+    data folder away, and use `recover --key-file FILE` instead";
+
 /// The words with which the storage layers begin their advice.
 const ADVICE_BEGINS: [&str; 4] = [
     ". This hub must not serve",
@@ -38,7 +42,7 @@ pub fn is_alone(config: &ConsensusConfig) -> bool {
 
 /// What to do about damage to the log or the snapshot.
 pub fn remedy(is_alone: bool) -> String {
-    if is_alone { RECOVER.to_owned() } else { format!("replace this hub: {REPLACE}") }
+    if is_alone { format!("{RECOVER}. {PREFER_ARCHIVE}") } else { format!("replace this hub: {REPLACE}") }
 }
 
 /// The part of a storage error that says what is wrong.

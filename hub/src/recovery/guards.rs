@@ -3,7 +3,7 @@
 use std::{fs::File, os::unix::fs::MetadataExt, path::Path};
 
 use anyhow::{Context, Result, bail, ensure};
-use loop_hub_recovery::advice::{RECOVER, is_alone};
+use loop_hub_recovery::advice::{PREFER_ARCHIVE, RECOVER, is_alone};
 use loop_net::paths;
 use loop_proto::hub_folder::{LOG_FOLDER, SNAPSHOT_FOLDER};
 use loop_raft_store::log_store::disk::RealDir;
@@ -45,7 +45,8 @@ pub fn check_has_log(config: &HubConfig) -> Result<()> {
     let is_empty = std::fs::read_dir(&log).map_or(!log.exists(), |mut items| items.next().is_none());
     ensure!(
         !(is_empty && snapshots.join("current.snapshot").exists() && is_alone(&config.consensus())),
-        "the Raft log in {} is missing. If it was moved, or its disk is not mounted, bring it back. Otherwise {RECOVER}",
+        "the Raft log in {} is missing. If it was moved, or its disk is not mounted, bring it back. Otherwise {RECOVER}. \
+         {PREFER_ARCHIVE}",
         log.display()
     );
     Ok(())

@@ -128,6 +128,7 @@ async fn a_copy_of_a_running_server_says_why_it_does_not_start_and_recovers() ->
             .is_some_and(|line| line.contains("copied while") && line.contains("recover"))
     );
     assert_run(&hub, "doctor", 1, "recover --backup").await?;
+    assert_run(&hub, "doctor", 1, "--key-file").await?;
     assert_run(&hub, &format!("recover --backup {}", backup.display()), 3, "changes to accounts").await?;
     ensure!(hub.starts().await?, "{}", hub.log());
     history.assert_healed(&hub, Kept::Everything).await?;

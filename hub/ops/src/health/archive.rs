@@ -128,9 +128,10 @@ fn newer_data_problem(peer: PeerId, data: NewerData) -> String {
             "offers newer messages that this server lacks. If you believe that peer, `hubctl archive reclaim {peer}` takes them back"
         ),
         NewerData::Archive(number) => format!(
-            "has an archive with newer writes than this server was recovered with. To go back to it, and lose what was written since \
-             the recovery, stop the hub and move its data folder away. Then add `recover --key-file FILE --peer DIR` to its usual \
-             command, with a copy of the peer's folder `forgotten/archive-{number}`"
+            "has an archive with newer writes than this server was recovered with. To go back to it, \
+             stop the hub and move its data folder away. Then add `recover --key-file FILE --peer DIR` to its usual \
+             command, with a copy of the peer's folder `forgotten/archive-{number}`. Of the changes since the first recovery, only messages \
+             can then be taken back, with `hubctl archive reclaim`"
         ),
         NewerData::Unknown => format!(
             "may have newer messages in its folder `forgotten`, which the hubs cannot read. If it has version 0.3.0, have it upgraded. \
