@@ -16,6 +16,7 @@ mod log_size;
 mod lone_hub;
 mod mail;
 mod pictures;
+mod private_search;
 mod published_files;
 mod reflection;
 mod search;

@@ -164,6 +164,19 @@ pub async fn with_messages(dir: &Path, ids: Range<u32>, answers: Answers) -> (Lo
 
 /// Gives a hub that has a peer a forum with such messages.
 pub async fn import(hub: &LoneHub, forum: &str, ids: Range<u32>) {
+    import_with(hub, forum, ids, message).await;
+}
+
+/// The only user whom imported messages may name.
+pub const IMPORTED_USER: u32 = 500;
+
+/// The same with the messages that `message` makes of a forum's id and their own.
+pub async fn import_with(
+    hub: &LoneHub,
+    forum: &str,
+    ids: Range<u32>,
+    message: fn(u32, u32) -> v1::MessageStored,
+) {
     eventually(|| async {
         let (_, status) = ctl(hub, "status").await;
         if status.contains(&format!("level {}\n", level::KNOWN)) { Ok(()) } else { Err(status) }
@@ -174,7 +187,12 @@ pub async fn import(hub: &LoneHub, forum: &str, ids: Range<u32>) {
     let mut writer = ImportWriter::new(File::create(&file).unwrap()).unwrap();
     let mut write = |kind| writer.part(&v1::ImportPart { kind: Some(kind) }).unwrap();
     let (message_first, message_last) = (ids.start, ids.end - 1);
-    write(import_part::Kind::Head(v1::ImportHead { message_first, message_last, ..Default::default() }));
+    write(import_part::Kind::Head(v1::ImportHead {
+        message_first,
+        message_last,
+        user_first: IMPORTED_USER,
+        user_last: IMPORTED_USER,
+    }));
     let key = ForumKey::of_name(forum.as_bytes()).0.to_vec();
     let row = Some(v1::ForumStored { id: 7, ..Default::default() });
     write(import_part::Kind::Forum(v1::ImportForum { key: key.clone().into(), row }));

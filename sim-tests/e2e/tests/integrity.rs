@@ -64,7 +64,7 @@ pub async fn assert_exit(hub: &Installation, line: &str, code: i32, words: &str)
     Ok(())
 }
 
-async fn wait_for_confirmed_copies(hub: &Installation, count: usize) {
+pub async fn wait_for_confirmed_copies(hub: &Installation, count: usize) {
     hub.until("confirmed copies", "forum show f178", |shown| {
         shown["replicas"].as_array().map(Vec::len) == Some(count) && shown["unconfirmed"] == json!([])
     })

@@ -396,6 +396,7 @@ impl Accounts {
             Ok((changes.collect::<Vec<_>>(), has_group, window.forum().is_some_and(new_rows::is_read_only)))
         });
         let (changes, has_group, is_read_only) = held.await?;
+        self.windows.require_confirmed_subscribers(forum)?;
         for (user_id, active) in changes {
             // In a site, only the staff read what is written to the owners. There a colleague gains nothing, unless it is to write.
             let is_refused = |state: &HubState| {
@@ -437,6 +438,7 @@ impl Accounts {
                 Ok((has_room, row.is_some_and(|row| row.group_user_id.is_some())))
             });
             let (has_room, has_group) = held.await?;
+            self.windows.require_confirmed_subscribers(forum)?;
             if !has_room {
                 return Ok(Outcome::Failure.answer());
             }
@@ -452,10 +454,12 @@ impl Accounts {
     }
 
     async fn unsubscribe(&self, visit: &Visit) -> Result<Answer, CallError> {
-        if let Some(forum) = visit.forum
-            && self.standing(visit).await?.is_subscriber
-        {
-            self.change_subscription(visit, forum, false, false).await?;
+        if let Some(forum) = visit.forum {
+            if self.standing(visit).await?.is_subscriber {
+                self.change_subscription(visit, forum, false, false).await?;
+            } else {
+                self.windows.require_confirmed_subscribers(forum)?;
+            }
         }
         Ok(options::say(""))
     }

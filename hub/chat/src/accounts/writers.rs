@@ -40,6 +40,7 @@ impl Accounts {
                 why = CallError::NotNow(DISPUTED);
                 continue;
             }
+            self.windows.require_confirmed_subscribers(forum)?;
             let rows = vec![v1::Fact { kind: Some(Kind::ForumStored(new)) }];
             let store = v1::StoreRows { forum_id: forum.get(), rows, newest_record };
             match self.propose(Body::StoreRows(store), deadline).await {

@@ -12,6 +12,7 @@ mod opening;
 mod parts;
 mod plugins;
 mod posts;
+mod private_posts;
 mod programs;
 mod read;
 mod readers;
@@ -36,7 +37,7 @@ pub use readers::Readers;
 pub use refused::not_agreed;
 pub(crate) use refused::not_changed;
 pub use search::search_turns;
-pub(crate) use search::trusted_for_search;
+pub(crate) use search::{has_encrypted_rows, trusted_for_search};
 pub(crate) use write::Committed;
 pub use write::WAITING_MAX;
 

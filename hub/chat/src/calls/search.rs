@@ -1,14 +1,17 @@
 //! Searches: in a forum's window, then in messages that replicas send, and further back among what these find. Never write.
 //!
 //! A page says that older messages may be missing, unless the hubs know that it lacks none, or a trusted peer has searched.
+//!
+//! No peer can search encrypted messages. So the hub asks for those alone, searches them itself, and merges the two results.
 
-use std::{net::IpAddr, time::Duration};
+use std::{collections::VecDeque, net::IpAddr, time::Duration};
 
 use data_encoding::HEXLOWER;
 use futures::future::BoxFuture;
 use loop_atomjump::{
     Answer, Call, Session,
-    find::{FoundPage, Search, Wanted},
+    encryption::has_recipient,
+    find::{FoundPage, Search, Sought, Wanted},
 };
 use loop_hub_gateway::{AccessRefusal, CallError, ClientCall, ForumError, MessageError};
 use loop_net::turns::{Turn, Turns};
@@ -18,7 +21,7 @@ use loop_proto::{
     uploads::{UploadName, Variant},
     v1,
 };
-use loop_raft_store::machine::{ContentFile, HubState};
+use loop_raft_store::machine::{ContentFile, EncryptedRows, HubState};
 use prost::Message;
 use sha2::{Digest, Sha224, Sha256};
 use tokio::time::Instant;
@@ -29,7 +32,7 @@ use super::{
 };
 use crate::{
     access::Grant,
-    windows::{HubView, LOADED_MESSAGES, Source, Walk},
+    windows::{CheckedRow, HubView, LOADED_MESSAGES, Source, Walk},
 };
 
 /// Searches that keep replicas busy at once, and those for one address. Others wait for their turn.
@@ -61,6 +64,35 @@ pub(crate) fn trusted_for_search(state: &HubState, forum: ForumId) -> Vec<PeerId
         .is_some_and(|known| known.count() <= LOOKED_THROUGH_MIN && known.is_complete());
     let forum = state.forum(forum).filter(|forum| !is_short && forum.gap.is_none());
     forum.into_iter().flat_map(|forum| forum.serving()).filter(|peer| state.is_trusted(*peer)).collect()
+}
+
+/// Whether peers may hold messages of a forum that they cannot search.
+pub(crate) fn has_encrypted_rows(state: &HubState, forum: ForumId) -> bool {
+    state.forum(forum).is_some_and(|forum| state.rows_ever_encrypted(forum) != EncryptedRows::None)
+}
+
+/// The encrypted messages that match. They wait until the search of the other messages has reached their places.
+#[derive(Default)]
+struct EncryptedMatches {
+    /// The newest comes first.
+    rows: VecDeque<v1::MessageStored>,
+    /// Encrypted messages below this place were not searched.
+    unsearched_below: Option<(u64, u32)>,
+}
+
+impl EncryptedMatches {
+    /// Hands the matches at `place` and above it to the search.
+    fn merge_down_to(&mut self, place: (u64, u32), search: &mut Search<'_>) {
+        let due = self.rows.partition_point(|row| (row.shouted_at_s, row.id) >= place);
+        self.rows.drain(..due).for_each(|row| search.take(&row));
+        if self.unsearched_below.is_some_and(|end| end > place) {
+            search.give_up();
+        }
+    }
+
+    fn merge_all(&mut self, search: &mut Search<'_>) {
+        self.merge_down_to((0, 0), search);
+    }
 }
 
 /// What a search has looked through below a window.
@@ -211,8 +243,12 @@ impl Calls {
         // Nothing needs to be seen that a trusted peer leaves out, and its index is much faster.
         let trusted = self.windows.indexed(self.log.read(|state| trusted_for_search(state, forum)));
         if !trusted.is_empty() {
+            let mut encrypted =
+                self.find_encrypted(search, (grant, floor), Some(trusted.clone()), (from, deadline)).await;
             walk.source = Source::Search(&wanted.sought, Some(trusted));
-            if read_on(search, &mut walk, |_, read| read.pages < QUESTIONS_MAX).await == Ok(true) {
+            let searched =
+                read_on(search, &mut walk, &mut encrypted, |_, read| read.pages < QUESTIONS_MAX).await;
+            if searched == Ok(true) {
                 return;
             }
         }
@@ -226,18 +262,61 @@ impl Calls {
                 && Instant::now() <= until
                 && read.may_go_on(self.searches.are_left())
         };
-        match read_on(search, &mut walk, may_go_on).await {
+        match read_on(search, &mut walk, &mut EncryptedMatches::default(), may_go_on).await {
             Ok(true) => return,
             Ok(false) => {}
             Err(_) => return search.give_up(),
         }
 
         // Hubs do not see what a replica leaves out of what it finds, unless they know that there is nothing.
-        if !known().is_some_and(|known| known.is_complete() && !known.has_before(walk.position())) {
+        if known().is_some_and(|known| known.is_complete() && !known.has_before(walk.position())) {
+            return;
+        }
+        search.give_up();
+        let mut encrypted =
+            self.find_encrypted(search, (grant, walk.position()), None, (from, deadline)).await;
+
+        // Words that are in a private message would tell a volunteer a part of it.
+        let may_be_private = search.has_private_match()
+            || encrypted.rows.iter().any(has_recipient)
+            || encrypted.unsearched_below.is_some();
+        if !may_be_private {
+            walk.source = Source::Search(&wanted.sought, None);
+            _ = read_on(search, &mut walk, &mut encrypted, |_, read| read.pages < QUESTIONS_MAX).await;
+        }
+        encrypted.merge_all(search);
+    }
+
+    /// Searches the encrypted messages below a place, which it gets from the `trusted` peers, or else from any replica.
+    async fn find_encrypted(
+        &self,
+        search: &mut Search<'_>,
+        (grant, floor): (Grant, (u64, u32)),
+        trusted: Option<Vec<PeerId>>,
+        (from, deadline): (IpAddr, Instant),
+    ) -> EncryptedMatches {
+        let mut found = EncryptedMatches::default();
+        if !self.log.read(|state| has_encrypted_rows(state, grant.forum())) {
+            return found;
+        }
+        let encrypted_rows = Sought::encrypted_rows();
+        let mut walk = Walk::down(&self.windows, grant, floor).for_client(from, deadline);
+        walk.source = Source::Search(&encrypted_rows, trusted);
+
+        // The other half of the time is for the other messages.
+        let until = Instant::now() + deadline.saturating_duration_since(Instant::now()) / 2;
+        for _ in 0..QUESTIONS_MAX {
+            if Instant::now() >= until {
+                break;
+            }
+            let Ok(Some(rows)) = walk.next().await else { break };
+            found.rows.extend(rows.into_iter().map(CheckedRow::into_inner).filter(|row| search.matches(row)));
+        }
+        if !walk.is_verified() {
             search.give_up();
         }
-        walk.source = Source::Search(&wanted.sought, None);
-        _ = read_on(search, &mut walk, |_, read| read.pages < QUESTIONS_MAX).await;
+        found.unsearched_below = (!walk.is_over()).then(|| walk.position());
+        found
     }
 }
 
@@ -245,6 +324,7 @@ impl Calls {
 async fn read_on(
     search: &mut Search<'_>,
     walk: &mut Walk<'_>,
+    encrypted: &mut EncryptedMatches,
     may_go_on: impl Fn((u64, u32), &LookedThrough) -> bool,
 ) -> Result<bool, CallError> {
     let mut read = LookedThrough::default();
@@ -255,7 +335,15 @@ async fn read_on(
         if !walk.is_verified() {
             search.give_up();
         }
-        read.add(rows.iter().map(|row| &**row).inspect(|row| search.take(row)));
+        for row in &rows {
+            encrypted.merge_down_to((row.shouted_at_s, row.id), search);
+            search.take(row);
+        }
+        encrypted.merge_down_to(walk.position(), search);
+        read.add(rows.iter().map(|row| &**row));
+    }
+    if walk.is_over() {
+        encrypted.merge_all(search);
     }
     Ok(search.is_over() || walk.is_over())
 }

@@ -96,6 +96,7 @@ impl Readers {
             Ok(Some((listeners(window, said), row.title.clone(), row.password_hash.is_some(), text)))
         });
         let Some((mut users, title, had_password, text)) = look.await? else { return Ok(None) };
+        self.windows.require_confirmed_subscribers(said.forum)?;
         let now = self.log.now();
         self.log.read(|state| {
             let access =

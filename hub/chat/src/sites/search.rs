@@ -1,13 +1,14 @@
-//! Searches a site's conversations. Peers rule out the forums without a match, and the hub reads the others, checked as always.
+//! Searches a site's conversations. Trusted peers rule out the forums without a match, and the hub reads the others, checked as always.
 
 use std::{
-    collections::{BTreeMap, btree_map::Entry},
-    net::Ipv4Addr,
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+    net::{IpAddr, Ipv4Addr},
     sync::Arc,
     time::Duration,
 };
 
-use futures::{StreamExt, stream};
+use futures::{StreamExt, future::join_all, stream};
 use loop_atomjump::{Message, State, Words, find::Sought};
 use loop_hub_gateway::{CallError, SiteError};
 use loop_proto::{
@@ -28,7 +29,7 @@ use super::{
 };
 use crate::{
     access::Grant,
-    calls::trusted_for_search,
+    calls::{has_encrypted_rows, trusted_for_search},
     describe::Known,
     windows::{CheckedRow, Source, Walk},
 };
@@ -37,6 +38,8 @@ use crate::{
 const PAGE: usize = 20;
 /// Conversations of which peers are asked at once. The first time, a peer reads each of them.
 const BATCH: usize = 2500;
+/// Forums that are read at once. An address has eight turns for older messages, and its other requests need some too.
+const FORUMS_AT_ONCE: usize = 6;
 /// Pages that are read of one forum.
 const PAGES_MAX: usize = 20;
 /// After this, what was found so far is shown.
@@ -115,16 +118,15 @@ impl Search<'_> {
             let (keys, grants): (Vec<Key>, Vec<Grant>) =
                 cx.read(|state| batch.iter().filter_map(|key| Some((*key, grant_of(state, key)?))).unzip());
             let ruled_out = windows.rule_out(&grants, &self.sought, self.until).await;
-            self.is_incomplete |= ruled_out.is_doubtful;
 
-            for (key, grant) in keys.into_iter().zip(grants) {
+            for (at, (key, grant)) in keys.into_iter().zip(&grants).enumerate() {
                 if self.hits.len() > wanted {
                     return Ok(());
                 }
                 // A matching message is the better hit, because the conversation opens there.
                 let of_visitor =
                     by_visitor.remove(&key).map(|conversation| Hit { key, conversation, row: None });
-                if ruled_out.forums.contains(&grant.forum().get()) {
+                if ruled_out.contains(&grant.forum().get()) {
                     self.hits.extend(of_visitor);
                     continue;
                 }
@@ -133,9 +135,8 @@ impl Search<'_> {
                     self.hits.extend(of_visitor);
                     continue;
                 }
-                if let Entry::Vacant(unread) = self.read.entry(grant.forum()) {
-                    let walk = Walk::down(windows, grant, (u32::MAX.into(), 0)).for_client(from, self.until);
-                    unread.insert(matches_of(cx, walk, grant.forum(), &self.sought).await);
+                if !self.read.contains_key(&grant.forum()) {
+                    self.read_next(&grants[at..], &ruled_out, from).await;
                 }
                 self.look_at(key, grant.forum(), of_visitor);
             }
@@ -144,6 +145,54 @@ impl Search<'_> {
             }
         }
         Ok(())
+    }
+
+    /// Reads the first few of these forums that may have a match.
+    async fn read_next(&mut self, grants: &[Grant], ruled_out: &BTreeSet<u32>, from: IpAddr) {
+        let mut due = BTreeMap::new();
+        for &grant in grants {
+            let forum = grant.forum();
+            if !ruled_out.contains(&forum.get()) && !self.read.contains_key(&forum) {
+                due.insert(forum, self.matches_of(grant, from));
+            }
+            if due.len() == FORUMS_AT_ONCE {
+                break;
+            }
+        }
+        let forums: Vec<ForumId> = due.keys().copied().collect();
+        let matches = join_all(due.into_values()).await;
+        self.read.extend(forums.into_iter().zip(matches));
+    }
+
+    async fn matches_of(&self, grant: Grant, from: IpAddr) -> Matches {
+        let windows = &self.cx.calls.windows;
+        let trusted = windows.indexed(self.cx.read(|state| trusted_for_search(state, grant.forum())));
+        let encrypted_rows = Sought::encrypted_rows();
+        let mut sources = Vec::new();
+        if trusted.is_empty() {
+            sources.push(Source::Replicas);
+        } else {
+            sources.push(Source::Search(&self.sought, Some(trusted.clone())));
+            if self.cx.read(|state| has_encrypted_rows(state, grant.forum())) {
+                sources.push(Source::Search(&encrypted_rows, Some(trusted)));
+            }
+        }
+
+        let is_match = |row: &v1::MessageStored| {
+            Message::from_row(row).state == State::Published && self.sought.is_seen_in(row)
+        };
+        let mut matches = Matches { rows: Vec::new(), is_complete: true };
+        for source in sources {
+            let mut walk = Walk::down(windows, grant, (u32::MAX.into(), 0)).for_client(from, self.until);
+            walk.source = source;
+            for _ in 0..PAGES_MAX {
+                let Ok(Some(page)) = walk.next().await else { break };
+                matches.rows.extend(page.into_iter().map(CheckedRow::into_inner).filter(is_match));
+            }
+            matches.is_complete &= walk.is_over() && walk.is_verified();
+        }
+        matches.rows.sort_by_key(|row| Reverse((row.shouted_at_s, row.id)));
+        matches
     }
 
     /// What the inbox shows of a visitor may be in no message: the site's id for them, their address, their number, or the name of a
@@ -204,21 +253,4 @@ fn grant_of(state: &HubState, key: &Key) -> Option<Grant> {
 /// A conversation lists only its newest messages. At a desk the older ones are known all the same: they are its forum's public ones.
 fn belongs_to(conversation: &v1::Conversation, row: &v1::MessageStored, is_desk: bool) -> bool {
     conversation.message_ids.contains(&row.id) || is_desk && !Message::from_row(row).is_private()
-}
-
-async fn matches_of<'a>(cx: &Context<'_>, mut walk: Walk<'a>, forum: ForumId, sought: &'a Sought) -> Matches {
-    let trusted = cx.calls.windows.indexed(cx.read(|state| trusted_for_search(state, forum)));
-    if !trusted.is_empty() {
-        walk.source = Source::Search(sought, Some(trusted));
-    }
-
-    let mut rows = Vec::new();
-    for _ in 0..PAGES_MAX {
-        let Ok(Some(page)) = walk.next().await else { break };
-        let page = page.into_iter().map(CheckedRow::into_inner);
-        rows.extend(
-            page.filter(|row| Message::from_row(row).state == State::Published && sought.is_seen_in(row)),
-        );
-    }
-    Matches { rows, is_complete: walk.is_over() && walk.is_verified() }
 }

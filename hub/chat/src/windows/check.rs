@@ -3,12 +3,18 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 pub(super) use loop_atomjump::ROW_BYTES_MAX;
-use loop_atomjump::{Row, escape, is_harmless, new_rows};
+use loop_atomjump::{
+    Row,
+    encryption::{ENCRYPTED_ROW_BYTES_MAX, is_encrypted},
+    escape, is_harmless, new_rows,
+};
+use loop_hub_fleet::integrity::{RowDecryptor, RowForm};
 use loop_hub_gateway::CallError;
 use loop_proto::{
     breakage::{self, Breakage},
     v1,
 };
+use loop_raft_store::machine::{KnownMessages, Verification};
 use prost::Message;
 
 use super::view::Position;
@@ -80,6 +86,10 @@ pub struct Page {
     pub is_refuted: bool,
     /// The ids of the messages that they contradict.
     pub(super) refuted: BTreeSet<u32>,
+    /// The ids of the messages that came as ciphertext, which their sender cannot search.
+    pub(super) encrypted: BTreeSet<u32>,
+    /// The ids of the private messages that did not come with their own ciphertext. They are wrong even without a fingerprint.
+    pub(super) unreadable: BTreeSet<u32>,
     /// What its sender has said and signed. `None`: it has signed nothing.
     pub said: Option<v1::SignedStatement>,
     pub(super) names: Option<NamesBelow>,
@@ -105,6 +115,35 @@ pub(super) enum Listed {
 }
 
 impl Page {
+    /// Decrypts the messages. Plaintext in place of a ciphertext is taken only if it matches its fingerprint.
+    pub(super) fn decrypt(&mut self, decryptor: &RowDecryptor, known: Option<&KnownMessages>) {
+        for row in &mut self.messages {
+            if is_encrypted(row) {
+                self.encrypted.insert(row.id);
+            }
+            let is_readable = match decryptor.decrypt(row) {
+                RowForm::Plain | RowForm::Encrypted => true,
+                RowForm::Undecryptable => false,
+                RowForm::UnexpectedPlain => known.is_some_and(|known| {
+                    known.verify(row, known.with_ids(row.id..=row.id).next()) == Verification::Verified
+                }),
+            };
+            if !is_readable {
+                self.unreadable.insert(row.id);
+                row.text.clear();
+                row.html.clear();
+            }
+        }
+    }
+
+    /// Counts the unreadable messages that are still on the page as refuted.
+    pub(super) fn refute_unreadable(&mut self) {
+        for row in self.messages.iter().filter(|row| self.unreadable.contains(&row.id)) {
+            self.refuted.insert(row.id);
+            self.is_refuted = true;
+        }
+    }
+
     /// As it can be shown.
     pub fn harmless(mut self) -> Self {
         self.messages.iter_mut().for_each(make_harmless);
@@ -161,7 +200,11 @@ pub(super) fn page(
         return Err("no rows, and yet there are more");
     }
     let is_wanted = |message: &v1::MessageStored| {
-        message.forum_id == asked.forum && message.id != 0 && message.active && fits(message)
+        let bytes_max = if is_encrypted(message) { ENCRYPTED_ROW_BYTES_MAX } else { ROW_BYTES_MAX };
+        message.forum_id == asked.forum
+            && message.id != 0
+            && message.active
+            && message.encoded_len() <= bytes_max
     };
     if !reply.messages.iter().all(is_wanted) {
         return Err("a message that was not asked for");

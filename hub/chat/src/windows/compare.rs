@@ -53,6 +53,11 @@ impl Differences {
         found
     }
 
+    /// What is wrong with a page even if the hubs have no fingerprints for it.
+    pub fn unreadable_in(page: &Page) -> Self {
+        Self { alters: page.unreadable.iter().copied().collect(), ..Self::default() }
+    }
+
     /// Whether there are none.
     pub fn is_none(&self) -> bool {
         *self == Self::default()
@@ -157,6 +162,7 @@ impl Judged {
             match verification {
                 Verification::Verified => same.push(row.id),
                 _ if changed.contains(&row.id) => drop(outdated.insert(row.id)),
+                _ if page.unreadable.contains(&row.id) => found.alters.push(row.id),
                 Verification::Unverifiable => {}
                 _ if is_expected || known.with_ids(row.id..=row.id).next().is_some() => {
                     found.alters.push(row.id)

@@ -44,6 +44,10 @@ impl Windows {
     ) -> Result<SharedSlot, CallError> {
         for _ in 0..LOADS_MAX {
             let slot = self.cache.enter(forum);
+            if self.can_confirm_now(forum, &slot) {
+                self.cache.forget(forum);
+                continue;
+            }
             match slot.read(|window| need.exceeds(window)) {
                 Some(false) => return Ok(slot),
                 Some(true) => {}
@@ -139,6 +143,9 @@ impl Windows {
         };
         let (peer, mut page) = self.ask(question, None, Instant::now() + LOADED_WITHIN).await?;
         page.keep_within(LOADED_BYTES_MAX);
+        if let Some(delay) = self.confirm_subscribers(forum, peer, &mut page).await {
+            slot.reconfirm_at.get_or_init(|| Instant::now() + delay);
+        }
         self.catch_up_with(page.as_of).await;
 
         *slot.sent_by.lock() = Some(peer);

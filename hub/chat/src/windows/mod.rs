@@ -22,9 +22,12 @@ mod need;
 mod older;
 mod opinions;
 mod pages;
+#[cfg(test)]
+mod private_rows;
 mod question;
 mod released;
 mod slot;
+mod subscribers;
 mod table;
 #[cfg(test)]
 mod tests;
@@ -276,6 +279,8 @@ impl Windows {
     }
 
     /// What a replica finds below a place: one of `only`, if it names peers. Otherwise those with an index are asked first.
+    ///
+    /// The words reach an untrusted peer only if no peers are named, and everybody may read the forum.
     async fn found_by(
         &self,
         forum: ForumId,
@@ -285,9 +290,14 @@ impl Windows {
         deadline: Instant,
     ) -> Result<Page, CallError> {
         let which = Which::Newest(Some(place));
+        let is_open = |state: &HubState| state.forum(forum).is_some_and(|forum| state.is_open_to_all(forum));
+        let is_public =
+            only.is_none() && (self.cache.state.read(is_open) || *sought == Sought::encrypted_rows());
         let ask = async |sought: &Sought, only: Option<&[PeerId]>| {
-            let question =
-                |state: &HubState| Some(Question::new(state, forum, which, FOUND_MESSAGES)?.about(sought));
+            let question = |state: &HubState| {
+                let question = Question::new(state, forum, which, FOUND_MESSAGES)?.about(sought);
+                Some(if is_public { question } else { question.confidential(state) })
+            };
             // If these are slow, time is left to ask the others.
             let share = Instant::now() + deadline.saturating_duration_since(Instant::now()) / 3;
             Ok(self.ask(question, only, if only.is_some() { share } else { deadline }).await?.1)
@@ -358,10 +368,11 @@ impl Windows {
         };
         let (question, holders) = self.cache.state.read(ask).ok_or(CallError::NoPeer)?;
         let sent = question.ask(&self.rows, holders, deadline).await?;
-        let (peer, page) = match self.opinions.as_ref() {
+        let (peer, mut page) = match self.opinions.as_ref() {
             Some(opinions) => opinions.check(&question, sent, deadline).await,
             None => sent,
         };
+        page.refute_unreadable();
         let deleted = self
             .cache
             .state

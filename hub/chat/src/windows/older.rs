@@ -108,11 +108,12 @@ impl Windows {
             return Ok(Some(row.message.clone()));
         }
         let (_, page) = self.page(forum, Which::Above(id.saturating_sub(1)), 1, deadline).await?;
+        let is_unreadable = page.unreadable.contains(&id);
         let found = page.messages.into_iter().find(|message| message.id == id && message.active);
         let exists = |state: &HubState| {
             state.known_messages(forum).is_some_and(|known| known.with_ids(id..=id).next().is_some())
         };
-        if found.is_none() && page.is_refuted && self.cache.state.read(exists) {
+        if found.is_none() && page.is_refuted && (is_unreadable || self.cache.state.read(exists)) {
             Err(DAMAGED)
         } else {
             Ok(found)
@@ -141,6 +142,9 @@ impl Windows {
         let mut rows = Vec::new();
         while let Some((sent, is_anchor)) = answers.next().await {
             let Ok((_, page)) = sent else { continue };
+            if page.unreadable.contains(&id) {
+                continue;
+            }
             let row =
                 page.harmless().messages.into_iter().find(|row| row.id == id && row.active).map(restored);
             rows.push(row.clone());
@@ -165,7 +169,7 @@ impl Windows {
         let question = |state: &HubState| Question::new(state, forum, Which::Above(id), PAGE_MESSAGES);
         let question = self.cache.state.read(question).ok_or(CallError::NoPeer)?;
         let (_, page) = question.even_if_outdated().ask(&self.rows, vec![peer], deadline).await?;
-        Ok((page.messages, page.is_complete))
+        if page.unreadable.is_empty() { Ok((page.messages, page.is_complete)) } else { Err(DAMAGED) }
     }
 }
 

@@ -114,7 +114,9 @@ impl Opinions {
             };
         }
         let Some(Judged { found, outdated, is_all_known, .. }) = judged else {
-            return (self.marked(question, (peer, page)), Word::Nothing);
+            let found = Differences::unreadable_in(&page);
+            let word = if found.is_none() { Word::Nothing } else { Word::Wrong(found) };
+            return (self.marked(question, (peer, page)), word);
         };
         // One with nothing left on it would look like the last one.
         if page.is_complete || outdated.len() < page.messages.len() {
@@ -357,7 +359,8 @@ impl Opinions {
             written_after(state, question.forum, first.max(state.trimmed_through()))
         });
         let judged = self.judge(question, &one.1).zip(self.judge(question, &many.1));
-        let is_borne_out = judged.is_some_and(|(one, many)| one.is_borne_out(&found, &many))
+        let is_borne_out = one.1.unreadable.is_empty() && !many.1.unreadable.is_empty()
+            || judged.is_some_and(|(one, many)| one.is_borne_out(&found, &many))
             || log.and_then(decoded).is_some_and(|log| found.is_borne_out(&one.1, &log, question.newest));
         if !is_borne_out {
             self.hold_against(question, &one, &found, [&many, third], until).await;
@@ -391,7 +394,7 @@ impl Opinions {
         };
         let standing = |(peer, page): &Sent| {
             let is_known = self.judge(question, page).is_none_or(|judged| judged.found.is_none());
-            (is_known, is_sound(*peer), self.trust.lock().of(*peer))
+            (page.unreadable.is_empty(), is_known, is_sound(*peer), self.trust.lock().of(*peer))
         };
         if standing(&first) >= standing(&second) { first } else { second }
     }
@@ -447,7 +450,7 @@ impl Opinions {
         until: Instant,
     ) -> Option<Differences> {
         let which = question.asked.which;
-        let is_wanted = |message: &v1::MessageStored| question.wants(message);
+        let is_wanted = |message: &v1::MessageStored| question.wants(message, [sent, others]);
         let at_once = Differences::between(which, is_wanted, sent, others, &[]);
         if at_once.is_none() {
             return Some(at_once);

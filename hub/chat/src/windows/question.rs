@@ -1,14 +1,17 @@
 //! A question for rows of one forum, which each of its replicas must answer alike.
 
 use loop_atomjump::find::Sought;
-use loop_hub_fleet::mesh::rows::{Holders, PeerRows};
+use loop_hub_fleet::{
+    integrity::RowDecryptor,
+    mesh::rows::{Holders, PeerRows},
+};
 use loop_hub_gateway::CallError;
 use loop_net::signed::{self, Start};
 use loop_proto::{
     ids::{ForumId, PeerId},
     v1::{self, rows_request::Kind},
 };
-use loop_raft_store::machine::{HubState, fingerprints::AHEAD_S};
+use loop_raft_store::machine::{Forum, HubState, KnownMessages, fingerprints::AHEAD_S};
 use tokio::time::Instant;
 
 use super::check::{self, Asked, Page, Which};
@@ -26,6 +29,10 @@ pub(super) struct Question {
     pub asked: Asked,
     /// What messages must have; `None`: all are wanted.
     sought: Option<Sought>,
+    /// If set, no other peer is asked, not even for a second opinion.
+    audience: Option<Vec<PeerId>>,
+    decryptor: RowDecryptor,
+    known: Option<KnownMessages>,
     request: v1::RowsRequest,
 }
 
@@ -48,6 +55,9 @@ impl Question {
             newest: state.newest(),
             asked: Asked { forum: forum.get(), fence, which, latest_s, limit },
             sought: None,
+            audience: None,
+            decryptor: RowDecryptor::new(state, state.forum(forum)?),
+            known: state.known_messages(forum),
             request: v1::RowsRequest { id: 0, fence, kind: Some(kind) },
         })
     }
@@ -58,6 +68,13 @@ impl Question {
             (rows.containing, rows.normalized) = (sought.text(), sought.is_normalized());
         }
         Self { sought: Some(sought.clone()), ..self }
+    }
+
+    /// The same question, which only trusted peers get.
+    pub fn confidential(self, state: &HubState) -> Self {
+        let serving = state.forum(self.forum).into_iter().flat_map(Forum::serving);
+        let trusted = serving.filter(|peer| state.is_trusted(*peer)).collect();
+        Self { audience: Some(trusted), ..self }
     }
 
     /// The same question, and for the holders below its page: of all names if `all` and they are few, and else of this `name`.
@@ -76,9 +93,11 @@ impl Question {
         self
     }
 
-    /// Whether a message is wanted for what it says.
-    pub fn wants(&self, message: &v1::MessageStored) -> bool {
-        self.sought.as_ref().is_none_or(|sought| sought.is_in(message))
+    /// Whether the senders of both pages must send a message, by the text that they see of it.
+    pub fn wants(&self, message: &v1::MessageStored, pages: [&Page; 2]) -> bool {
+        let Some(sought) = &self.sought else { return true };
+        let is_encrypted = pages.iter().any(|page| page.encrypted.contains(&message.id));
+        if is_encrypted { sought.matches_encrypted_rows() } else { sought.is_in(message) }
     }
 
     /// Whether all messages are wanted that stand there.
@@ -88,7 +107,8 @@ impl Question {
 
     /// The same question for what this state has; `None`: there is no such forum any more.
     pub fn again(&self, state: &HubState) -> Option<Self> {
-        let again = Self::new(state, self.forum, self.asked.which, self.asked.limit)?;
+        let mut again = Self::new(state, self.forum, self.asked.which, self.asked.limit)?;
+        again.audience.clone_from(&self.audience);
         Some(match &self.sought {
             Some(sought) => again.about(sought),
             None => again,
@@ -110,15 +130,18 @@ impl Question {
         Ok(Some(v1::SignedStatement { peer_id: 0, statement, signature: Some(by.clone()) }))
     }
 
-    /// Asks these, until one of them has sent rows that can be right.
+    /// Asks these, until one of them has sent rows that can be right. The rows are decrypted after their signature is checked.
     pub async fn ask(
         &self,
         rows: &PeerRows,
-        holders: Vec<PeerId>,
+        mut holders: Vec<PeerId>,
         deadline: Instant,
     ) -> Result<Sent, CallError> {
+        holders.retain(|peer| self.audience.as_ref().is_none_or(|audience| audience.contains(peer)));
         let take = |reply| check::page(self.asked, reply, |reply| self.said(reply));
-        rows.ask(&self.request, Holders::Of(holders), deadline, take).await
+        let (peer, mut page) = rows.ask(&self.request, Holders::Of(holders), deadline, take).await?;
+        page.decrypt(&self.decryptor, self.known.as_ref());
+        Ok((peer, page))
     }
 }
 
@@ -132,8 +155,16 @@ mod tests {
     fn a_peer_with_a_key_stands_by_its_rows_or_they_are_not_taken() {
         let forum = ForumId::new(7).unwrap();
         let asked = Asked { forum: 7, fence: 0, which: Which::Newest(None), latest_s: 0, limit: 1 };
-        let question =
-            Question { forum, newest: 0, asked, sought: None, request: v1::RowsRequest::default() };
+        let question = Question {
+            forum,
+            newest: 0,
+            asked,
+            sought: None,
+            audience: None,
+            decryptor: RowDecryptor::default(),
+            known: None,
+            request: v1::RowsRequest::default(),
+        };
         let reply = v1::RowsReply { complete: true, ..Default::default() };
         assert_eq!(question.said(&reply), Ok(None), "its version signs nothing");
         let signer = Signer::new(&[1; 32]);

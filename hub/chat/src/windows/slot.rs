@@ -6,7 +6,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::{
-        Arc,
+        Arc, OnceLock,
         atomic::{AtomicBool, Ordering},
     },
 };
@@ -21,6 +21,7 @@ use loop_hub_gateway::CallError;
 use loop_proto::{ids::PeerId, v1};
 use parking_lot::{Mutex, RwLock, RwLockWriteGuard};
 use prost::Message;
+use tokio::time::Instant;
 
 use super::{
     check::{Page, make_harmless},
@@ -52,6 +53,8 @@ pub(super) struct Slot {
     pub is_doubtful: AtomicBool,
     /// Whether a page of the forum was refuted, and no peer had a better one.
     pub lacks_rows: AtomicBool,
+    /// When to load the window again. It is set only if no second copy has confirmed its subscribers.
+    pub reconfirm_at: OnceLock<Instant>,
     /// The load that is under way: one at a time, however many browsers ask.
     pub loading: Mutex<Option<Loading>>,
     /// The same for all names that are used below the window.

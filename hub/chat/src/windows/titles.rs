@@ -19,7 +19,8 @@ impl Windows {
         deadline: Instant,
     ) -> Result<(Option<v1::ForumStored>, Vec<u32>), CallError> {
         let slot = self.cache.table.lock().get(forum);
-        let current = slot.and_then(|slot| {
+        // An erasure must also end the subscriptions that an unconfirmed window lacks.
+        let current = slot.filter(|slot| slot.reconfirm_at.get().is_none()).and_then(|slot| {
             slot.read(|window| (window.forum().cloned(), subscribers(window.subscriptions())))
         });
         if let Some(current) = current {

@@ -54,7 +54,7 @@ impl Deref for CheckedRow {
 /// Where the rows come from.
 pub(crate) enum Source<'a> {
     Replicas,
-    /// What replicas find; only these peers, if some are named.
+    /// What replicas find; only these trusted peers, if some are named.
     Search(&'a Sought, Option<Vec<PeerId>>),
     /// The hubs keep the window of a forum whose peers are all away, and it is all that readers see until one returns.
     Window,

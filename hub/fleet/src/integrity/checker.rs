@@ -12,6 +12,7 @@ use std::{
     time::Duration,
 };
 
+use loop_atomjump::encryption::is_encrypted;
 use loop_hub_consensus::log::{AgreedLog, PROPOSE_WITHIN, ProposeError, Stale};
 use loop_proto::{
     breakage::Bug,
@@ -24,6 +25,7 @@ use prost::Message;
 use tokio::time::{Instant, timeout};
 
 use super::{
+    decryption::{RowDecryptor, RowForm},
     difference::{Difference, Missing, difference},
     lost_changes::{self, Repetition, Statement},
 };
@@ -72,7 +74,10 @@ pub struct CopyReport {
 
 /// A peer's messages above some id.
 struct Page {
+    /// A row that does not decrypt is still encrypted here, and so matches no fingerprint.
     rows: Vec<v1::MessageStored>,
+    /// The rows that the peer has in plaintext, and should not.
+    exposed: BTreeSet<u32>,
     /// The peer has no other message up to this id.
     last: u32,
 }
@@ -128,8 +133,9 @@ impl<'a> Checker<'a> {
         Ok(present)
     }
 
-    /// Hands each of a copy's rows that has one of `ids` to `take`, unchecked.
-    async fn visit(
+    /// Hands each of a copy's rows that has one of `ids` to `take`, unchecked. A row that does not decrypt is still encrypted.
+    #[doc(hidden)]
+    pub async fn visit(
         &mut self,
         peer: PeerId,
         ids: &BTreeSet<u32>,
@@ -157,7 +163,8 @@ impl<'a> Checker<'a> {
         after: u32,
     ) -> Result<(Vec<v1::MessageStored>, u32), CheckError> {
         let (page, found) = self.compare(peer, after).await?;
-        if found.wrong() == 0 { Ok((page.rows, page.last)) } else { Err(CheckError::Unreadable(peer)) }
+        let is_intact = found.wrong() == 0 && !page.rows.iter().any(is_encrypted);
+        if is_intact { Ok((page.rows, page.last)) } else { Err(CheckError::Unreadable(peer)) }
     }
 
     async fn walk(
@@ -204,7 +211,14 @@ impl<'a> Checker<'a> {
         // The rows may hold what this hub has not applied yet.
         self.log.fresh(Instant::now() + PAGE_WITHIN).await?;
         let mut found = match before.zip(self.known()?) {
-            Some((before, now)) => difference([&before, &now], &page.rows, (after, page.last)),
+            Some((before, now)) => {
+                // An exposed row counts as missing, so a repair stores it again, which encrypts it.
+                let mut found = difference([&before, &now], &page.rows, (after, page.last));
+                let exposed =
+                    now.with_ids(after + 1..=page.last).filter(|one| page.exposed.contains(&one.id));
+                found.missing.extend(exposed.map(|one| (one.id, *one)));
+                found
+            }
             None => Difference { unverified: page.rows.len() as u64, ..Difference::default() },
         };
         if found.unverified > 0 {
@@ -218,7 +232,9 @@ impl<'a> Checker<'a> {
 
     /// Only the order of the rows is checked here, because a damaged row must not make the rest of its copy unreadable.
     async fn page(&mut self, peer: PeerId, after: u32) -> Result<Page, CheckError> {
-        let (forum_id, fence) = (self.forum.get(), self.read(|_, forum| forum.newest_record)?);
+        let decryptor = self.read(RowDecryptor::new)?;
+        let fence = self.read(|_, forum| forum.newest_record)?;
+        let forum_id = self.forum.get();
         let wanted = v1::ForumRows {
             forum_id,
             limit: PAGE_ROWS,
@@ -238,10 +254,19 @@ impl<'a> Checker<'a> {
                 && ids.is_sorted_by(|one, next| one < next)
                 && reply.messages.iter().all(|row| row.active && row.forum_id == forum_id)
         };
-        let v1::RowsReply { messages: rows, complete, .. } =
+        let v1::RowsReply { messages: mut rows, complete, .. } =
             reply.ok().flatten().filter(is_page).ok_or(CheckError::Unreadable(peer))?;
         *patience = patience.saturating_sub(asked_at.elapsed()) + PATIENCE_PER_ROW * rows.len() as u32;
-        Ok(Page { last: rows.last().filter(|_| !complete).map_or(u32::MAX, |row| row.id), rows })
+
+        let mut exposed = BTreeSet::new();
+        for row in &mut rows {
+            // No repair would encrypt an empty row.
+            let is_empty = row.text.is_empty() && row.html.is_empty();
+            if decryptor.decrypt(row) == RowForm::UnexpectedPlain && !is_empty {
+                exposed.insert(row.id);
+            }
+        }
+        Ok(Page { last: rows.last().filter(|_| !complete).map_or(u32::MAX, |row| row.id), rows, exposed })
     }
 
     /// Asks one donor after the other for what is still missing.

@@ -4,7 +4,7 @@
 //! new form, such as those of version 0.3.0. New reactions can be taken off until the row matches its fingerprint, which needs nobody's
 //! word. Any other change is repeated if the copies of two owners agree on it.
 
-use loop_atomjump::{Message, import, traces};
+use loop_atomjump::{Message, encryption::is_encrypted, import, traces};
 use loop_proto::{ids::ForumKey, v1};
 use loop_raft_store::machine::{
     Fingerprint,
@@ -74,6 +74,10 @@ pub(super) fn repetition(
     old: Fingerprint,
     row: Option<&v1::MessageStored>,
 ) -> Repetition {
+    // This row did not decrypt, so not even its author is certain.
+    if row.is_some_and(is_encrypted) {
+        return Repetition::Refuse;
+    }
     let is_erased = |user| tombstones.of_user(user) == Some(UserTombstone::Everything);
     let Some(row) = row.filter(|row| !row.author_id.is_some_and(is_erased)) else {
         return Repetition::Remove;

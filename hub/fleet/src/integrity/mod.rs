@@ -3,8 +3,11 @@
 //! Backups, new replicas, repairs of gaps and operators' checks all use this. It never decides when a copy is checked.
 
 mod checker;
+mod decryption;
 mod difference;
 mod lost_changes;
 
 pub use checker::{CheckError, Checker, CopyReport};
+#[doc(hidden)]
+pub use decryption::{RowDecryptor, RowForm};
 pub use difference::count_wrong;

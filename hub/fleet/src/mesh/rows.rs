@@ -13,7 +13,7 @@ use loop_net::{
 };
 use loop_proto::{ids::PeerId, v1};
 use metrics::{counter, histogram};
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::{parts::Mesh, presence::PeerLocation};
 
@@ -69,6 +69,23 @@ impl PeerRows {
     pub fn capable(&self, peers: Vec<PeerId>, capability: v1::Capability) -> Vec<PeerId> {
         let present = self.mesh.presence.find_all(peers).into_iter();
         present.filter(|(_, at)| at.can(capability)).map(|(peer, _)| peer).collect()
+    }
+
+    /// Whether one of these peers is connected.
+    #[doc(hidden)]
+    pub fn is_any_connected(&self, peers: &[PeerId]) -> bool {
+        peers.iter().any(|peer| self.mesh.presence.find(*peer).is_some())
+    }
+
+    /// Waits until one of these peers is connected, or until the deadline.
+    #[doc(hidden)]
+    pub async fn wait_for_any(&self, peers: &[PeerId], deadline: Instant) {
+        let mut changes = self.mesh.presence.follow_all();
+        while !self.is_any_connected(peers) {
+            if !matches!(timeout_at(deadline, changes.changed()).await, Ok(Ok(()))) {
+                return;
+            }
+        }
     }
 
     /// Asks a fast holder, and a further one whenever an answer is overdue, lost or not taken.

@@ -210,6 +210,9 @@ where
 /// What a volunteer answers to what a hub asks for.
 pub type Answers = Arc<dyn Fn(rows_request::Kind) -> Option<v1::RowsReply> + Send + Sync>;
 
+/// What a volunteer does with the records that it is sent.
+pub type OnRecords = Box<dyn Fn(v1::RecordBatch) + Send + Sync>;
+
 /// A peer that is connected and answers nothing but what it was given to answer. Dropped, it is gone.
 pub struct Volunteer {
     pub id: u32,
@@ -226,6 +229,16 @@ impl Volunteer {
     }
 
     pub async fn join_with(hub: &LoneHub, name: &str, answers: Answers) -> Self {
+        Self::join_as(hub, name, v1::Hello::default(), answers, Box::new(drop)).await
+    }
+
+    pub async fn join_as(
+        hub: &LoneHub,
+        name: &str,
+        hello: v1::Hello,
+        answers: Answers,
+        on_records: OnRecords,
+    ) -> Self {
         let secret = vec![name.len() as u8; 32];
         let join = v1::JoinRequest { name: name.into(), secret: secret.clone().into(), ..Default::default() };
         let peer_id = eventually(|| {
@@ -240,22 +253,23 @@ impl Volunteer {
             }
         })
         .await;
-        Self::connect(hub, (peer_id, secret), 0, answers).await.unwrap()
+        Self::connect(hub, (peer_id, secret), hello, answers, on_records).await.unwrap()
     }
 
     /// Another process of this volunteer, or why the hub does not take it.
     pub async fn again(&self, hub: &LoneHub, run_id: u64) -> Result<Self, Status> {
-        Self::connect(hub, (self.id, self.secret.clone()), run_id, Arc::new(|_| None)).await
+        let hello = v1::Hello { run_id, ..Default::default() };
+        Self::connect(hub, (self.id, self.secret.clone()), hello, Arc::new(|_| None), Box::new(drop)).await
     }
 
     async fn connect(
         hub: &LoneHub,
         (peer_id, secret): (u32, Vec<u8>),
-        run_id: u64,
+        hello: v1::Hello,
         answers: Answers,
+        on_records: OnRecords,
     ) -> Result<Self, Status> {
         let (tx, rx) = mpsc::channel(8);
-        let hello = v1::Hello { run_id, ..Default::default() };
         tx.send(v1::PeerToHub { kind: Some(peer_to_hub::Kind::Hello(hello)) }).await.unwrap();
         // A later version may say what this hub does not know, and stays all the same.
         tx.send(v1::PeerToHub { kind: None }).await.unwrap();
@@ -266,6 +280,10 @@ impl Volunteer {
         let (asked_for, exports) = mpsc::unbounded_channel();
         let heard = tokio::spawn(async move {
             while let Ok(Some(v1::HubToPeer { kind })) = incoming.message().await {
+                if let Some(hub_to_peer::Kind::Records(batch)) = kind {
+                    on_records(batch);
+                    continue;
+                }
                 if let Some(hub_to_peer::Kind::Export(asked)) = kind {
                     // Most tests do not look.
                     let _ = asked_for.send(asked);

@@ -15,7 +15,7 @@ use super::{
 };
 use crate::{
     call::Call,
-    json, normalize,
+    encryption, json, normalize,
     pictures::name_pictures,
     session::Session,
     text::without_pictures,
@@ -55,6 +55,20 @@ impl Sought {
         let Query { words, phrases } = Query::parse(&text);
         let fits = text.chars().count() <= CHARS_MAX;
         (!words.is_empty() && fits).then(|| Self { typed: typed.to_owned(), words, phrases, is_normalized })
+    }
+
+    /// The search that makes a peer of any version send a forum's encrypted rows. It tells the peer nothing.
+    #[doc(hidden)]
+    pub fn encrypted_rows() -> Self {
+        let typed = encryption::MARKER.to_owned();
+        let Query { words, phrases } = Query::parse(&typed);
+        Self { typed, words, phrases, is_normalized: true }
+    }
+
+    /// Whether a peer takes encrypted rows for matches. All of them have the same text there.
+    #[doc(hidden)]
+    pub fn matches_encrypted_rows(&self) -> bool {
+        self.has_words(encryption::MARKER)
     }
 
     /// The same search for peers that do not normalise.
@@ -162,6 +176,7 @@ pub struct Search<'a> {
     private_at: Option<usize>,
     /// How many were found before some may have been missed.
     sure: Option<usize>,
+    has_private_match: bool,
 }
 
 impl<'a> Search<'a> {
@@ -169,7 +184,7 @@ impl<'a> Search<'a> {
     pub fn begin<V: ReadView>(call: &'a Call, wanted: &'a Wanted, session: Session<'_>, view: &V) -> Self {
         let viewer = search::reader(&call.request, session, view);
         let (found, shown) = Default::default();
-        Self { viewer, wanted, found, shown, private_at: None, sure: None }
+        Self { viewer, wanted, found, shown, private_at: None, sure: None, has_private_match: false }
     }
 
     /// Whether whoever asks is shown nothing of the forum.
@@ -183,13 +198,28 @@ impl<'a> Search<'a> {
         self.viewer.is_none() || self.found.len() > last * PAGE
     }
 
+    /// Whether a message is for this reader, and has what is looked for.
+    #[doc(hidden)]
+    pub fn matches(&self, message: &v1::MessageStored) -> bool {
+        said::is_said(message)
+            && self.viewer.is_some_and(|viewer| viewer.sees(message))
+            && self.wanted.sought.is_seen_in(message)
+    }
+
+    /// Whether it has taken a private message. The words of the search are then a part of that message.
+    #[doc(hidden)]
+    pub const fn has_private_match(&self) -> bool {
+        self.has_private_match
+    }
+
     /// Takes the next older message, if it is one for this reader and has what is looked for.
     pub fn take(&mut self, message: &v1::MessageStored) {
-        let Some(viewer) = self.viewer.filter(|_| !self.is_over()) else { return };
-        let is_found =
-            said::is_said(message) && viewer.sees(message) && self.wanted.sought.is_seen_in(message);
+        if self.is_over() || !self.matches(message) {
+            return;
+        }
+        self.has_private_match |= encryption::has_recipient(message);
         // One that was written anew meanwhile may come twice.
-        if is_found && self.found.insert(message.id) && self.found.len() > (self.wanted.page - 1) * PAGE {
+        if self.found.insert(message.id) && self.found.len() > (self.wanted.page - 1) * PAGE {
             if self.shown.len() >= PAGE && !message.whisper_to_address.is_empty() {
                 self.private_at.get_or_insert(self.shown.len());
             }

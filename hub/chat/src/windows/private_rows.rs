@@ -1,0 +1,187 @@
+//! What becomes of peers' lies about private rows and their readers. These windows compare nothing with fingerprints.
+
+use std::{sync::Arc, time::Duration};
+
+use loop_atomjump::{ROW_BYTES_MAX, ReadView, find::Sought};
+use loop_hub_fleet::mesh::{
+    Mesh,
+    test_util::{connect, lone_mesh},
+};
+use loop_hub_gateway::CallError;
+use loop_proto::{
+    ids::{ForumId, PeerId},
+    v1::{self, command::Body},
+};
+use loop_raft_store::machine::HubState;
+use tokio::time::{Instant, advance};
+
+use super::{
+    Windows,
+    check::{DAMAGED, Page, Which},
+    compare::Differences,
+    liars::{FORUM, with_forum},
+    question::Question,
+    tests::open,
+};
+use crate::access::Grant;
+
+type Row = v1::MessageStored;
+
+fn forum() -> ForumId {
+    ForumId::new(FORUM).unwrap()
+}
+
+fn soon() -> Instant {
+    Instant::now() + Duration::from_secs(5)
+}
+
+fn private(id: u32, text: &str) -> Row {
+    Row {
+        id,
+        forum_id: FORUM,
+        active: true,
+        text: text.into(),
+        html: text.into(),
+        author_id: Some(1),
+        whisper_to_id: Some(2),
+        whisper_to_address: "192.97.98.99".into(),
+        ..Row::default()
+    }
+}
+
+fn encrypted(state: &HubState, mut row: Row) -> Row {
+    state.message_key().unwrap().encrypt(&mut row);
+    row
+}
+
+fn reply(messages: Vec<Row>) -> v1::RowsReply {
+    v1::RowsReply { as_of: u64::MAX, messages, complete: true, ..Default::default() }
+}
+
+/// A mesh whose only peer answers every question with this row.
+fn sending(row: Row) -> Mesh {
+    let mesh = lone_mesh();
+    connect(&mesh, 1, move |_| Some(reply(vec![row.clone()])));
+    mesh
+}
+
+#[tokio::test]
+async fn a_private_row_is_read_only_from_its_own_ciphertext() {
+    let state = with_forum([]);
+    let longest = private(5, &"x".repeat(ROW_BYTES_MAX / 2 - 50));
+    let honest = encrypted(&state, longest.clone());
+    let (windows, _state) = open(sending(honest.clone()), state.clone());
+    assert_eq!(windows.row(Grant::of_hub(forum()), 5, soon()).await, Ok(Some(longest)));
+
+    let elsewhere = encrypted(&state, Row { forum_id: FORUM + 1, ..private(5, "other") });
+    for (lie, row) in [
+        ("altered", Row { html: honest.html.replacen('A', "B", 1), ..honest.clone() }),
+        ("cut off", Row { html: honest.html[..100].into(), ..honest.clone() }),
+        ("emptied", private(5, "")),
+        ("swapped", Row { id: 5, ..encrypted(&state, private(6, "other")) }),
+        ("from another forum", Row { forum_id: FORUM, ..elsewhere }),
+        ("readdressed", Row { whisper_to_id: Some(3), ..honest.clone() }),
+        ("made public", Row { whisper_to_id: None, whisper_to_address: String::new(), ..honest.clone() }),
+        ("by another author", Row { author_id: Some(3), ..honest.clone() }),
+        ("plaintext", private(5, "forged")),
+    ] {
+        let (windows, _state) = open(sending(row), state.clone());
+        assert_eq!(windows.row(Grant::of_hub(forum()), 5, soon()).await, Err(DAMAGED), "{lie}");
+        assert!(windows.agreed_message(forum(), 5, soon()).await.is_err(), "{lie}");
+        let shown =
+            windows.read(Some(forum()), soon(), |view| Ok(view.window.unwrap().active_before(None).count()));
+        assert_eq!(shown.await, Ok(0), "{lie}");
+        assert!(windows.lacks_rows(forum()), "{lie}");
+    }
+}
+
+#[tokio::test]
+async fn a_peer_is_not_blamed_for_missing_a_word_in_a_ciphertext() {
+    let state = with_forum([]);
+    let (windows, _state) = open(sending(encrypted(&state, private(5, "tea"))), state.clone());
+    let which = Which::Newest(None);
+    let (_, everything) = windows.page(forum(), which, 9, soon()).await.unwrap();
+    let nothing = Page { is_complete: true, ..Page::default() };
+
+    for (sought, left_out) in [(Sought::read("tea").unwrap(), 0), (Sought::encrypted_rows(), 1)] {
+        let question = Question::new(&state, forum(), which, 9).unwrap().about(&sought);
+        let is_wanted = |row: &Row| question.wants(row, [&nothing, &everything]);
+        assert_eq!(Differences::between(which, is_wanted, &nothing, &everything, &[]).count(), left_out);
+    }
+}
+
+#[tokio::test]
+async fn a_volunteer_gives_no_second_opinion_on_a_confidential_question() {
+    let state = with_forum([]);
+    let (windows, _state) = open(sending(private(5, "")), state.clone());
+    let volunteer = vec![PeerId::new(1).unwrap()];
+    let question = Question::new(&state, forum(), Which::Newest(None), 9).unwrap();
+    assert!(question.ask(&windows.rows, volunteer.clone(), soon()).await.is_ok());
+
+    let repeated = question.confidential(&state).again(&state).unwrap();
+    assert_eq!(repeated.ask(&windows.rows, volunteer, soon()).await.err(), Some(CallError::NoPeer));
+}
+
+/// A forum that peers 1 and 2 hold.
+const SHARED: u32 = FORUM + 1;
+
+fn with_shared_forum() -> HubState {
+    let peer = v1::RegisterPeer { secret_hash: vec![2; 32].into(), ..Default::default() };
+    let forum = v1::OpenForum { key: vec![8; 16].into(), replicas: vec![1, 2], ..Default::default() };
+    with_forum([Body::RegisterPeer(peer), Body::OpenForum(forum)])
+}
+
+/// Connects a peer that names this group user and these subscribers.
+fn connect_listing(mesh: &Mesh, peer: u32, forum_id: u32, (group, users): (u32, &[u32])) {
+    let subscription = |&user_id| v1::SubscriptionStored { forum_id, user_id, active: true, sms: false };
+    let listing = v1::RowsReply {
+        forum: Some(v1::ForumStored { id: forum_id, group_user_id: Some(group), ..Default::default() }),
+        subscriptions: users.iter().map(subscription).collect(),
+        ..reply(Vec::new())
+    };
+    connect(mesh, peer, move |_| Some(listing.clone()));
+}
+
+async fn subscribers(windows: &Arc<Windows>, forum: u32) -> Vec<u32> {
+    let read = windows.read(ForumId::new(forum), soon(), |view| {
+        Ok((1..9).filter(|user| view.is_subscriber(*user)).collect())
+    });
+    read.await.unwrap()
+}
+
+#[tokio::test(start_paused = true)]
+async fn one_of_two_volunteers_cannot_make_anybody_a_subscriber() {
+    for (case, said, expected) in [
+        ("honest", (9, &[1][..]), &[1][..]),
+        ("it lists itself", (9, &[1, 6]), &[1]),
+        ("it names a victim as the group", (2, &[1]), &[]),
+    ] {
+        let mesh = lone_mesh();
+        connect_listing(&mesh, 1, SHARED, said);
+        let (windows, _state) = open(mesh.clone(), with_shared_forum());
+        assert_eq!(subscribers(&windows, SHARED).await, [0; 0], "{case}: the second copy is away");
+
+        connect_listing(&mesh, 2, SHARED, (9, &[1]));
+        // Chance decides which of the two is asked first.
+        for _ in 0..8 {
+            advance(Duration::from_secs(61)).await;
+            assert_eq!(subscribers(&windows, SHARED).await, expected, "{case}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_only_copy_is_believed_unless_it_names_an_author_as_the_group() {
+    let ids = v1::SetIdsApart { message_first: 3000, message_last: 3000, user_first: 500, user_last: 501 };
+    let row = Row { author_id: Some(500), status: v1::MessageStatus::Final.into(), ..private(3000, "hello") };
+    let rows = vec![v1::Fact { kind: Some(v1::fact::Kind::MessageStored(row)) }];
+    let store = v1::StoreRows { forum_id: FORUM, rows, newest_record: 0 };
+    let state = with_forum([Body::SetIdsApart(ids), Body::StoreRows(store)]);
+
+    for (group, expected) in [(501, &[1][..]), (500, &[])] {
+        let mesh = lone_mesh();
+        connect_listing(&mesh, 1, FORUM, (group, &[1]));
+        let (windows, _state) = open(mesh, state.clone());
+        assert_eq!(subscribers(&windows, FORUM).await, expected);
+    }
+}
