@@ -18,8 +18,6 @@ const MAGIC: &[u8] = b"LOOPARC";
 const FORMAT: u8 = 1;
 const NONCE_BYTES: usize = 24;
 const KEY_CHECK_BYTES: usize = 8;
-/// Short texts are padded to a multiple of this, which hides the length of a single message.
-const BLOCK_BYTES: usize = 256;
 
 /// An encrypted chunk, and its name.
 #[derive(Clone, Debug)]
@@ -95,7 +93,7 @@ impl Cipher {
         let mut encoder = DeflateEncoder::new(Vec::new(), Compression::fast());
         let mut packed = encoder.write_all(text).and_then(|()| encoder.finish()).expect("a vector has room");
         // A deflate stream marks its own end.
-        packed.resize(padded(packed.len()), 0);
+        packed.resize(loop_cipher::padded_length(packed.len()), 0);
         let nonce: [u8; NONCE_BYTES] = keyed_hash(&self.nonce_key, &packed);
         let sealed =
             loop_cipher::encrypt(key, &nonce, &packed).expect("a chunk is far below the cipher's limit");
@@ -108,11 +106,6 @@ fn open(key: &[u8; 32], bytes: &[u8]) -> Option<Vec<u8>> {
     let (packed, mut text) = (loop_cipher::decrypt(key, nonce, sealed)?, Vec::new());
     DeflateDecoder::new(&packed[..]).read_to_end(&mut text).ok()?;
     Some(text)
-}
-
-/// Leaves five significant bits of a length, which costs at most a sixteenth.
-fn padded(length: usize) -> usize {
-    length.next_multiple_of((length.next_power_of_two() / 32).max(BLOCK_BYTES))
 }
 
 #[cfg(test)]

@@ -5,12 +5,16 @@
 //! kept, who holds a forum, or how bytes travel.
 
 mod annotations;
+#[doc(hidden)]
+pub mod anonymize;
 mod call;
 mod completion;
 mod conform;
 pub mod dates;
 mod drafting;
 mod email;
+#[doc(hidden)]
+pub mod encryption;
 mod endpoints;
 pub mod escape;
 mod execute;
@@ -36,6 +40,8 @@ mod session;
 mod shown;
 mod text;
 pub mod traces;
+#[doc(hidden)]
+pub mod unreadable;
 mod view;
 mod whole;
 mod window;
@@ -43,7 +49,7 @@ mod window;
 pub use call::{Call, Given};
 pub use completion::{Repetition, complete};
 pub use conform::{Claim, Extent, Going, Known, Rule, conform, drafts, going, removal};
-pub use drafting::{DraftRows, Fallback, RANK_MAX, Writer, draft, name_of_draft, name_to_load};
+pub use drafting::{DraftRows, Fallback, RANK_MAX, Writer, draft, draft_private, name_of_draft, name_to_load};
 pub use email::{EMAIL_BYTES_MAX, email};
 pub use endpoints::{
     Answer, download, find,
@@ -52,7 +58,7 @@ pub use endpoints::{
     said::{Page, author_and_text, older, viewer},
     shout::{
         CHECKSUM, DEGREES_CHARS_MAX, MESSAGE_CHARS_KEPT, NAME_CHARS_MAX, chosen_name, clean_name,
-        is_to_group, made_up_name, repeated_since, says_nothing,
+        is_to_group, made_up_name, names_recipient, repeated_since, says_nothing,
     },
     unread::{Unread, UnreadCounter},
     watch::render_change,

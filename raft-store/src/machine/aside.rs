@@ -6,7 +6,7 @@
 
 use std::{collections::BTreeMap, ops::Bound, sync::Arc};
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use loop_proto::ids::{ForumId, TaskId};
 
 use super::record::Record;
@@ -15,6 +15,8 @@ use super::record::Record;
 pub const FORUM_RECORDS_MAX: usize = 4096;
 /// The same in bytes. They go back to the log as one record.
 pub const FORUM_BYTES_MAX: u64 = 4 << 20;
+/// Most bytes of that record. The hubs' own facts are kept beyond the bound, and encryption makes rows longer.
+pub(super) const SAID_AGAIN_BYTES_MAX: u64 = 2 * FORUM_BYTES_MAX;
 /// Most records of all forums together.
 pub const RECORDS_MAX: usize = 262_144;
 /// The same in bytes.
@@ -73,12 +75,10 @@ impl Kept {
         self.bytes
     }
 
-    /// All their facts, one behind the other, as one list: lists of protobuf add up by being written one behind the other.
+    /// Returns all their facts as one list, in the form that peers get. Lists of protobuf are joined by concatenation.
     pub(super) fn facts(&self) -> Bytes {
-        let lists = || self.records.iter().filter_map(|record| record.facts());
-        let mut all = BytesMut::with_capacity(lists().map(|list| list.facts.len()).sum());
-        lists().for_each(|list| all.extend_from_slice(&list.facts));
-        all.freeze()
+        let lists: Vec<Bytes> = self.records.iter().filter_map(|record| record.facts_for_peers()).collect();
+        lists.concat().into()
     }
 
     fn push(&mut self, record: Arc<Record>) {

@@ -77,7 +77,9 @@ impl HubState {
 
     /// Whether a peer may get a copy of a forum.
     pub fn may_hold(&self, peer: PeerId, forum: &Forum) -> bool {
-        self.is_trusted(peer) || !self.is_confined(forum) || breakage::is_on(Breakage::ConfinementIgnored)
+        self.is_trusted(peer)
+            || !(self.is_confined(forum) || self.is_withheld_until_encrypted(forum))
+            || breakage::is_on(Breakage::ConfinementIgnored)
     }
 
     /// Whether a user is of the staff of a forum's site, or of its single sign-on. Outside sites that is only the forum's owner.
@@ -128,7 +130,10 @@ impl HubState {
                 row.active && row.status() == v1::MessageStatus::Final && row.whisper_to_address.is_empty();
             for (name, _) in UploadName::each_in(&row.text).take_while(|_| is_public) {
                 let is_withheld = self.uploads.upload(name).is_some_and(|image| image.is_withheld);
-                if is_withheld && self.forum(forum).is_some_and(|forum| !self.is_confined(forum)) {
+                let is_for_all = |forum: &Forum| {
+                    !self.is_confined(forum) && (self.level < level::ENCRYPTION || self.is_open_to_all(forum))
+                };
+                if is_withheld && self.forum(forum).is_some_and(is_for_all) {
                     self.uploads.publish(name);
                 }
             }

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use loop_atomjump::encryption::MessageKey;
 use loop_proto::{
     ids::{EmailKey, ForumId, MessageId, PeerId, RequestId},
     sites::Scope,
@@ -16,6 +17,7 @@ use super::{
     bounds::Bounds,
     clock::{self, ClockChange},
     content::ContentFile,
+    encryption,
     erasure::{self, ErasureChange},
     event::Event,
     forum::{Access, Forum},
@@ -24,6 +26,7 @@ use super::{
     join_codes::CodeStep,
     level,
     mail::MailStep,
+    old_plaintext::OldPlaintext,
     open_messages::Step,
     peers::{Peer, PeerState},
     proposals::ProposalOutcome,
@@ -31,6 +34,7 @@ use super::{
     recent_changes::{RecentChanges, RowChange},
     record::{Assignment, FactsBody, Record, RecordBody, TaskBody},
     replica::Replica,
+    row_forms::EncryptedRows,
     sessions::{Session, SessionKey},
     sites::{Entry, Key, Value},
     state::HubState,
@@ -116,6 +120,12 @@ pub(super) enum Change {
     SiteEntryRemoved(Key),
     /// What an erasure or a scrub changes.
     Erasure(ErasureChange),
+    /// Volunteers must scrub old rows from their files, or have done so.
+    OldPlaintextSet(OldPlaintext),
+    /// Those of a forum's `rows` that were plain at record `as_of` have been stored again, encrypted.
+    ForumEncrypted { forum: ForumId, rows: EncryptedRows, as_of: u64 },
+    /// A cluster that has not encrypted anything takes the key of the one that it restores.
+    MessageKeyAdopted(MessageKey),
     /// The log's time is set back, or confirmed.
     Clock(ClockChange),
     /// Other bounds.
@@ -185,7 +195,7 @@ pub(super) fn evolve(state: &mut HubState, change: Change, events: &mut Vec<Even
         }
         Change::IdsSetApart { message, user } => (state.next_message, state.next_user) = (message, user),
         Change::ForumIdsSkipped { next } => state.forums.go_on_from(next.into()),
-        Change::SessionStored(id, session) => state.sessions.store(id, session),
+        Change::SessionStored(id, session) => store_session(state, id, session),
         Change::SessionEnded(id) => state.sessions.remove(&id),
         Change::AccountStored(account) => state.accounts.store(account),
         Change::AccountRemoved(account) => state.accounts.remove(&account),
@@ -205,12 +215,21 @@ pub(super) fn evolve(state: &mut HubState, change: Change, events: &mut Vec<Even
         Change::SiteEntryStored(entry) => state.sites.store(entry),
         Change::SiteEntryRemoved(key) => state.sites.remove(&key),
         Change::Erasure(change) => erasure::evolve(state, change),
+        Change::OldPlaintextSet(left) => state.old_plaintext = left,
+        Change::ForumEncrypted { forum, rows, as_of } => encryption::finish_pass(state, forum, rows, as_of),
+        Change::MessageKeyAdopted(key) => state.message_key = Some(key),
         Change::Clock(change) => clock::evolve(state, change),
         Change::BoundsSet(bounds) => state.bounds = bounds,
         Change::Founded => state.founded = true,
         Change::LevelRaised { to, proposal } => raise_level(state, to, proposal),
         Change::Trimmed { through } => trim(state, through, events),
     }
+}
+
+/// Hubs round the locations in new posts. An exact one can still come from a backup, or from a post that has waited since an upgrade.
+fn store_session(state: &mut HubState, id: SessionKey, session: Session) {
+    let rounded = session.with_rounded_location().filter(|_| state.level >= level::ENCRYPTION);
+    state.sessions.store(id, rounded.unwrap_or(session));
 }
 
 fn step_message(state: &mut HubState, forum: ForumId, step: &Step) {
@@ -324,6 +343,11 @@ fn raise_level(state: &mut HubState, to: u32, proposal: RequestId) {
     if state.level < level::ERASURE && to >= level::ERASURE {
         erasure::begin(state);
     }
+    if state.level < level::ENCRYPTION && to >= level::ENCRYPTION {
+        encryption::begin(state, proposal);
+        state.sessions.round_locations();
+        state.old_plaintext.has_old_users = state.newest() > 0;
+    }
     state.level = to;
 }
 
@@ -344,8 +368,12 @@ fn reassign(state: &mut HubState, record: Arc<Record>, replicas: Vec<Replica>, e
 }
 
 fn say_again(state: &mut HubState, record: Arc<Record>, events: &mut Vec<Event>) {
-    append(state, record.clone(), events);
-    state.aside.said_again(record);
+    let id = record.id;
+    append(state, record, events);
+    // The log's version of the record has its private rows encrypted.
+    if let Some(logged) = state.record(id).cloned() {
+        state.aside.said_again(logged);
+    }
 }
 
 /// Whoever waits for one of the tasks that are dropped is told of them what is told of a task that is never answered.
@@ -383,12 +411,13 @@ fn append(state: &mut HubState, record: Arc<Record>, events: &mut Vec<Event>) {
 /// The same with its forum's facts, if it holds any.
 fn append_with(
     state: &mut HubState,
-    record: Arc<Record>,
+    mut record: Arc<Record>,
     facts: &[v1::Fact],
     proposal: Option<RequestId>,
     name: u64,
     events: &mut Vec<Event>,
 ) {
+    let forms = encryption::encrypt_record(state, &mut record, facts);
     state.tasks.push(record.clone());
     state.aside.follow(&record);
     follow_messages(state, &record, facts);
@@ -406,7 +435,10 @@ fn append_with(
     match record.forum {
         Some(forum) => {
             let now = state.elapsed_time();
-            state.forums.change(forum, now, |forum| append_to(forum, &record));
+            state.forums.change(forum, now, |forum| {
+                append_to(forum, &record);
+                forum.occupancy.forms = forms.unwrap_or(forum.occupancy.forms);
+            });
         }
         None => state.directory_newest = record.id.get(),
     }

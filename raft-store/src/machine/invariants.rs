@@ -301,8 +301,8 @@ fn most_records(bounds: &Bounds) -> u64 {
 }
 
 fn most_bytes(bounds: &Bounds) -> u64 {
-    // What was kept aside comes back in one piece, and the hubs' own facts are kept beyond its bound.
-    let said_again = 2 * aside::FORUM_BYTES_MAX;
+    // What was kept aside comes back in one piece.
+    let said_again = aside::SAID_AGAIN_BYTES_MAX;
     let work = bounds.facts_bytes_max.saturating_add(bounds.request_bytes_max).saturating_add(said_again);
     let most = work.saturating_add(RECORDS_PER_COMMAND_MAX * SMALL_BYTES);
     bounds.records_bytes_max.saturating_mul(LOG_BUDGETS_FOR_STEPS).saturating_add(most)

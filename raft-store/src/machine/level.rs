@@ -135,6 +135,9 @@ pub const MISSING_FILES: u32 = 30;
 /// From here on an erasure or a bulk deletion withdraws its users' posts that wait for a peer, and an erasure refuses new ones.
 #[doc(hidden)]
 pub const WITHDRAWALS: u32 = 30;
+/// From here on the hubs have a key, with which they encrypt private rows for peers.
+#[doc(hidden)]
+pub const ENCRYPTION: u32 = 30;
 /// The newest level that this version knows.
 pub const KNOWN: u32 = 30;
 
@@ -402,6 +405,7 @@ pub const fn needed(body: &Body) -> u32 {
         Body::SetBounds(set) => of_bounds(set.bounds.as_slice()),
         Body::SetClock(_) => CLOCK_JUMPS,
         Body::BackupStep(step) => of_backup_step(step),
+        Body::ChangeSites(change) if loop_proto::extension::is_carrier(change) => ENCRYPTION,
         Body::ChangeSites(change) => of_sites(change),
         Body::OpenForum(open) if open.confinement.is_some() => CONFINEMENT,
         Body::ChangeAddress(_) => INVITATIONS,

@@ -22,9 +22,11 @@ pub mod deletions;
 mod derived_conversations;
 mod desks;
 mod drafts;
+mod encryption;
 mod erasure;
 pub mod event;
 mod evolve;
+mod exposure;
 pub mod fingerprints;
 pub mod forum;
 mod forum_index;
@@ -40,10 +42,12 @@ pub mod last_said;
 pub mod level;
 pub mod mail;
 pub mod occupancy;
+mod old_plaintext;
 mod open_messages;
 mod outbox;
 mod packed;
 pub mod peers;
+mod private_posts;
 mod proposals;
 mod queue;
 pub mod receipts;
@@ -54,6 +58,7 @@ pub mod redaction;
 pub mod replica;
 mod resumption;
 mod roles;
+mod row_forms;
 pub mod sessions;
 pub mod settable;
 mod shared;
@@ -67,7 +72,7 @@ pub mod uploads;
 mod verification;
 
 use bytes::Buf;
-use loop_proto::v1;
+use loop_proto::{ids::HubTime, v1};
 
 pub use access::{Exclusion, Principal};
 pub use accounts::{Account, Accounts};
@@ -90,11 +95,15 @@ pub use jumps::Clock;
 use level::needed;
 pub use mail::Mail;
 pub use occupancy::Occupancy;
+#[doc(hidden)]
+pub use old_plaintext::OldPlaintext;
 pub use outbox::{Mailbox, Readers};
 pub use peers::{Breach, Peer, PeerState, Unwanted};
 pub use record::{Assignment, FactsBody, Record, RecordBody, TaskBody};
 pub use replica::{JoinStage, Joining, Replica, ReplicaRole, ReplicaState};
 pub use resumption::{ID_JUMP_MIN, Salvaged};
+#[doc(hidden)]
+pub use row_forms::EncryptedRows;
 pub use sessions::{SessionId, SessionKey, Visitor};
 pub use state::{HubState, NextIds};
 pub use uploads::{Upload, Uploads};
@@ -111,10 +120,15 @@ pub struct Applied {
 
 /// Applies one committed command: decides, changes `state`, then does what time and bounds make due.
 pub fn apply(state: &mut HubState, stamped: Stamped) -> Applied {
-    let mut events = Vec::new();
     clock::advance(state, stamped.at);
     let is_tick = matches!(stamped.command, Command::NotePresence(_));
-    let kind = match decide::decide(state, stamped) {
+    let decided = decide::decide(state, stamped);
+    carry_out(state, decided, is_tick)
+}
+
+fn carry_out(state: &mut HubState, decided: decide::Decided, is_tick: bool) -> Applied {
+    let mut events = Vec::new();
+    let kind = match decided {
         Ok(decision) => {
             for change in decision.changes {
                 evolve::evolve(state, change, &mut events);
@@ -134,6 +148,11 @@ pub fn apply(state: &mut HubState, stamped: Stamped) -> Applied {
 pub fn apply_command(state: &mut HubState, command: v1::Command) -> Applied {
     if let Some(no) = check_level(state.level(), &command) {
         return Applied { outcome: no, events: Vec::new() };
+    }
+    if let Some(extension) = command.body.as_ref().and_then(v1::extension::Command::from_body) {
+        clock::advance(state, HubTime(command.at_ms));
+        let decided = decide::extension::decide(state, extension);
+        return carry_out(state, decided, false);
     }
     match Stamped::try_from(command) {
         Ok(stamped) => apply(state, stamped),

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use loop_proto::ids::{HubTime, MessageId};
 
-use super::open_messages::Step;
+use super::{open_messages::Step, row_forms::RowForms};
 
 /// As many finished messages of one forum are told apart.
 const FEW_MESSAGES_MAX: usize = 8;
@@ -24,13 +24,15 @@ pub struct Occupancy {
     pub unfinished: u64,
     /// Since when there is nothing in it and nothing on its way into it, in the log's elapsed time; `None`: there is something.
     pub empty_since: Option<HubTime>,
+    /// Whether its peers have got the messages plain or encrypted.
+    pub(super) forms: RowForms,
 }
 
 impl Occupancy {
     /// That of a forum that is opened now.
-    pub(super) const fn of_new_forum(now: HubTime) -> Self {
+    pub(super) fn of_new_forum(now: HubTime) -> Self {
         let finished = Some(BTreeSet::new());
-        Self { finished_ever: 0, finished, unfinished: 0, empty_since: Some(now) }
+        Self { finished_ever: 0, finished, unfinished: 0, empty_since: Some(now), forms: RowForms::default() }
     }
 
     /// Whether there is a finished message.

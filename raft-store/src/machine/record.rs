@@ -1,11 +1,12 @@
 //! One entry of the task log, typed beside its wire bytes.
 //!
 //! Owns the encoding of [`v1::Record`], made once when a record is appended: the feed of every hub sends these bytes
-//! as they are. Never knows who reads them.
+//! as they are. Never knows who reads them. Private rows may be encrypted in these bytes, but are plain in the typed body.
 
 use std::{fmt, sync::Arc};
 
 use bytes::Bytes;
+use loop_atomjump::encryption::{MessageKey, is_encrypted};
 use loop_proto::{
     ids::{ForumId, HubTime, TaskId},
     v1,
@@ -93,9 +94,74 @@ impl Record {
         }
     }
 
+    /// Returns the encoded [`v1::Facts`] as peers get them, with private rows encrypted.
+    #[doc(hidden)]
+    pub fn facts_for_peers(&self) -> Option<Bytes> {
+        if !self.has_ciphertext() {
+            return self.facts().map(|body| body.facts.clone());
+        }
+        match v1::Record::decode(self.encoded.clone()).ok()?.body? {
+            v1::record::Body::Facts(wire) => Some(wire.facts),
+            _ => None,
+        }
+    }
+
+    /// Returns whether peers get other facts than the body has. Otherwise the body's facts are a slice of the record's bytes.
+    pub(super) fn has_ciphertext(&self) -> bool {
+        self.facts().is_some_and(|body| {
+            !body.facts.is_empty() && !self.encoded.as_ptr_range().contains(&body.facts.as_ptr())
+        })
+    }
+
+    /// Returns this record with the chosen rows encrypted in its bytes for peers.
+    pub(super) fn with_encrypted_rows(
+        self: &Arc<Self>,
+        key: &MessageKey,
+        is_private: impl Fn(&v1::MessageStored) -> bool,
+    ) -> Arc<Self> {
+        let encrypted = self.changed_facts(|row| {
+            let is_due = is_private(row) && !is_encrypted(row);
+            if is_due {
+                key.encrypt(row);
+            }
+            is_due
+        });
+        let Some((plain, encrypted)) = self.facts().zip(encrypted) else { return Arc::clone(self) };
+
+        let encoded = encode(self.id, self.at, self.forum, &mut RecordBody::Facts(encrypted));
+        // A slice would keep the former bytes alive.
+        let body =
+            RecordBody::Facts(FactsBody { facts: Bytes::copy_from_slice(&plain.facts), ..plain.clone() });
+        Arc::new(Self { id: self.id, at: self.at, forum: self.forum, body, encoded })
+    }
+
+    /// Decrypts the body of a record that was made from bytes for peers. A row that does not decrypt stays as it is.
+    pub(super) fn with_plain_body(self: Arc<Self>, key: Option<&MessageKey>) -> Arc<Self> {
+        let plain =
+            key.and_then(|key| self.changed_facts(|row| is_encrypted(row) && key.decrypt(row).is_ok()));
+        match plain {
+            Some(plain) => Arc::new(Self { body: RecordBody::Facts(plain), ..Arc::unwrap_or_clone(self) }),
+            None => self,
+        }
+    }
+
+    /// Applies `change` to each row that peers get. Returns the resulting facts if it reports a change of any row.
+    fn changed_facts(&self, change: impl Fn(&mut v1::MessageStored) -> bool) -> Option<FactsBody> {
+        let body = self.facts()?;
+        let mut facts = v1::Facts::decode(self.facts_for_peers()?).ok()?;
+        let mut is_changed = false;
+        for fact in &mut facts.facts {
+            if let Some(v1::fact::Kind::MessageStored(row)) = &mut fact.kind {
+                is_changed |= change(row);
+            }
+        }
+        is_changed.then(|| FactsBody { facts: facts.encode_to_vec().into(), ..body.clone() })
+    }
+
     /// What it costs in memory, bytes.
     pub fn bytes(&self) -> u64 {
-        self.encoded.len() as u64 + RECORD_OVERHEAD_BYTES
+        let plain_copy = self.facts().filter(|_| self.has_ciphertext()).map_or(0, |body| body.facts.len());
+        (self.encoded.len() + plain_copy) as u64 + RECORD_OVERHEAD_BYTES
     }
 }
 
@@ -244,6 +310,7 @@ mod tests {
             assert_eq!((wire.id, wire.at_ms, wire.forum_id), (91, 1_700_000_000_000, forum));
             let read = Record::decode(record.encoded.clone()).unwrap();
             assert!(read.body == record.body && read.forum == record.forum && read.at == record.at);
+            assert!(!record.has_ciphertext() && !read.has_ciphertext(), "the body shares the record's bytes");
         }
     }
 

@@ -56,14 +56,15 @@ pub(super) fn redact(state: &HubState, redaction: &v1::Redaction) -> Option<Arc<
     let record = state.record(id).or_else(aside)?;
     let body = match &record.body {
         RecordBody::Facts(body) => {
-            let mut facts = facts_of(record);
+            // Each row keeps its form, plain or encrypted, because other replicas have stored it so.
+            let mut facts = v1::Facts::decode(record.facts_for_peers()?).ok()?.facts;
             let mut later = redaction.superseded.iter().map(|id| (redaction.forum_id, *id)).collect();
             retain_latest(state, record, &mut facts, &mut later).then_some(())?;
             RecordBody::Facts(FactsBody { facts: v1::Facts { facts }.encode_to_vec().into(), ..body.clone() })
         }
         _ => RecordBody::Task(redacted_task(state, record)?),
     };
-    Some(Record::new(id, record.at, record.forum, body))
+    Some(Record::new(id, record.at, record.forum, body).with_plain_body(state.message_key()))
 }
 
 /// A task that nobody executes any more, without what its sender has said.

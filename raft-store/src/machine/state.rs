@@ -2,6 +2,7 @@
 
 use std::{fmt, sync::Arc};
 
+use loop_atomjump::encryption::MessageKey;
 use loop_proto::{
     breakage::{self, Breakage},
     ids::{ForumId, ForumKey, HubTime, MessageId, PeerId, RequestId, TaskId},
@@ -24,6 +25,7 @@ use super::{
     last_said::LastSaid,
     level,
     mail::Mail,
+    old_plaintext::OldPlaintext,
     open_messages::OpenMessages,
     peers::{AWAY_MS_MAX, Peer, PeerState, Peers, Unwanted},
     receipts::Receipts,
@@ -52,6 +54,7 @@ pub struct HubState {
     pub(super) next_user: u64,
     pub(super) directory_newest: u64,
     pub(super) durable_watermark: u64,
+    pub(super) old_plaintext: OldPlaintext,
     pub(super) peers: Peers,
     pub(super) forums: Forums,
     pub(super) invitations: Invitations,
@@ -66,6 +69,7 @@ pub struct HubState {
     pub(super) mail: Mail,
     pub(super) join_codes: JoinCodes,
     pub(super) fingerprints: Fingerprints,
+    pub(super) message_key: Option<MessageKey>,
     pub(super) last_said: LastSaid,
     pub(super) recent_changes: RecentChanges,
     pub(super) sites: Sites,
@@ -141,6 +145,7 @@ impl HubState {
             next_user: u64::from(bounds.user_id_first.max(1)),
             directory_newest: 0,
             durable_watermark: 0,
+            old_plaintext: OldPlaintext::default(),
             peers: Peers::default(),
             forums: Forums::new(bounds.forum_id_first),
             invitations: Invitations::default(),
@@ -155,6 +160,7 @@ impl HubState {
             mail: Mail::default(),
             join_codes: JoinCodes::default(),
             fingerprints: Fingerprints::default(),
+            message_key: None,
             last_said: LastSaid::default(),
             recent_changes: RecentChanges::default(),
             sites: Sites::default(),
@@ -370,6 +376,7 @@ impl HubState {
             sites: self.sites.clone(),
             invitations: self.invitations.clone(),
             level: self.level,
+            message_key: self.message_key.clone(),
             now: self.now,
             skew_ms: self.skew_ms,
             next_message: self.next_message,

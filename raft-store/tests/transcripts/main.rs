@@ -8,6 +8,7 @@ mod closing;
 mod content;
 mod copies;
 mod digest;
+mod encryption;
 #[path = "../executor/mod.rs"]
 mod executor;
 mod failover;
@@ -21,6 +22,7 @@ mod refusals;
 mod renewals;
 mod replicas;
 mod retention;
+mod rewriting;
 mod sessions;
 mod settings;
 mod story;

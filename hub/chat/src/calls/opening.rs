@@ -1,6 +1,8 @@
 //! Creates a forum for its first post, and enters it in its site.
 
-use loop_atomjump::new_rows;
+use std::time::Duration;
+
+use loop_atomjump::{new_rows, post::Post};
 use loop_hub_consensus::log::ProposeError;
 use loop_hub_gateway::{
     CallError,
@@ -12,9 +14,13 @@ use loop_proto::{
     v1::{self, RejectionCode},
 };
 use loop_raft_store::machine::sites::{Entry, Value};
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 
 use super::{parts::Calls, refused::not_agreed};
+
+/// A new cluster gets its key within a few round trips, unless one of its hubs has not started yet.
+const KEY_WAIT: Duration = Duration::from_secs(2);
+const KEY_CHECK_INTERVAL: Duration = Duration::from_millis(20);
 
 impl Calls {
     /// Returns the forum of a write. If the write is a post, the forum exists afterwards, and is in its site.
@@ -24,6 +30,10 @@ impl Calls {
         write: &Write,
         deadline: Instant,
     ) -> Result<Option<ForumId>, CallError> {
+        if write.post().is_some_and(Post::is_private) && self.log.awaits_first_level() {
+            Box::pin(self.wait_for_key(deadline)).await?;
+        }
+
         let known = self.target_of(write);
         let Some(name) = write.opens() else { return Ok(known) };
         let forum = match known {
@@ -37,6 +47,20 @@ impl Calls {
             Box::pin(self.enter_in_site(site, key, name, deadline)).await?;
         }
         Ok(Some(forum))
+    }
+
+    /// Holds a private post back until a new cluster can encrypt it.
+    async fn wait_for_key(&self, deadline: Instant) -> Result<(), CallError> {
+        let deadline = deadline.min(Instant::now() + KEY_WAIT);
+        while self.log.awaits_first_level() {
+            if Instant::now() >= deadline {
+                return Err(CallError::NotNow(
+                    "this new server takes private messages once all its hubs have started",
+                ));
+            }
+            sleep(KEY_CHECK_INTERVAL).await;
+        }
+        Ok(())
     }
 
     /// Creates a forum on the least loaded peers.

@@ -10,7 +10,10 @@ use loop_proto::{
     time::millis,
     v1::{command, outcome},
 };
-use loop_raft_store::{adapter::StateReader, machine::HubState};
+use loop_raft_store::{
+    adapter::StateReader,
+    machine::{HubState, level},
+};
 use parking_lot::Mutex;
 use tokio::time::{Instant, Sleep, sleep, timeout_at};
 
@@ -159,6 +162,15 @@ impl AgreedLog {
     /// Proposes a change under a new request id and waits for its outcome.
     pub async fn propose<C: Change>(&self, change: C, within: Duration) -> Result<C::Outcome, ProposeError> {
         self.propose_as(self.new_request(), change, within).await
+    }
+
+    /// Returns whether the cluster is new, and will raise its feature level as soon as its leader has heard from all hubs.
+    #[doc(hidden)]
+    pub fn awaits_first_level(&self) -> bool {
+        let is_too_old = |hub| self.group.others.get(hub).level == level::FIRST;
+        self.read(HubState::level) == level::FIRST
+            && self.proposer.known_level > level::FIRST
+            && !self.group.others().iter().any(|node| is_too_old(node.node_id))
     }
 
     /// A request id nobody else has.

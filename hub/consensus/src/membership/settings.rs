@@ -57,7 +57,7 @@ impl Membership {
         members.into_iter().map(known).min().filter(|level| *level > 0)
     }
 
-    /// The id of the request that brings fingerprints is what they are made with: it is drawn for this, and told to hubs alone.
+    /// The keys of fingerprints and of private messages come from this request's id. So it must be random, and only hubs may see it.
     async fn raise(&self, level: u32) {
         let raise = Body::RaiseLevel(v1::RaiseLevel { level });
         if self.log.propose(raise, PROPOSE_WITHIN).await.is_ok() {

@@ -83,7 +83,8 @@ pub(super) fn say_again(state: &HubState, proposal: RequestId, forum: &Forum) ->
 pub(super) fn said_again(state: &HubState, forum: ForumId, epoch: ForumEpoch, id: TaskId) -> Change {
     let facts = state.aside.get(forum).map(Kept::facts).unwrap_or_default();
     let body = FactsBody { task: None, peer: None, epoch, facts, receipt: None };
-    Change::SaidAgain(Record::new(id, state.now, Some(forum), RecordBody::Facts(body)))
+    let record = Record::new(id, state.now, Some(forum), RecordBody::Facts(body));
+    Change::SaidAgain(record.with_plain_body(state.message_key()))
 }
 
 /// Of a forum of which much is kept already nothing more is taken, until copies that are there have it.

@@ -153,6 +153,9 @@ pub(super) fn head_but_for_tasks(state: &HubState) -> Head {
         proposals: counts.proposals as u64,
         sessions: counts.sessions as u64,
         durable_watermark: state.durable_watermark,
+        has_old_users: state.old_plaintext.has_old_users,
+        rewritten_at_ms: state.old_plaintext.rewritten_at_ms,
+        plaintext_peers: state.old_plaintext.peers.iter().map(|peer| peer.get()).collect(),
         invitations_open: counts.invitations_open as u64,
         invitations_ended: counts.invitations_ended as u64,
         skew_ms: state.skew_ms,
@@ -176,6 +179,9 @@ pub(super) fn head_but_for_tasks(state: &HubState) -> Head {
         join_codes: (state.join_codes != JoinCodes::default()).then(|| join_codes_frame(&state.join_codes)),
         known: state.fingerprints.forums() as u64,
         fingerprint_key: state.fingerprints.key().map_or_else(Bytes::new, |key| Bytes::copy_from_slice(key)),
+        message_key: state
+            .message_key()
+            .map_or_else(Bytes::new, |key| Bytes::copy_from_slice(key.as_bytes())),
         last_said: (state.last_said != LastSaid::default()).then(|| last_said_frame(&state.last_said)),
         recent_changes: (state.level >= level::DRAFTS).then(|| RecentChangesFrame {
             changes: state.recent_changes.to_words(),
@@ -313,6 +319,10 @@ pub(super) fn forum_frame(forum: &Forum) -> ForumFrame {
         assisted: forum.access.is_assisted,
         writable: forum.access.is_writable,
         gap: forum.gap.as_deref().map(gap_frame),
+        plain_with_recipient: forum.occupancy.forms.plain_with_recipient,
+        plain_without_recipient: forum.occupancy.forms.plain_without_recipient,
+        plain_while_confined: forum.occupancy.forms.plain_while_confined,
+        encrypted: forum.occupancy.forms.encrypted as u32,
     }
 }
 

@@ -25,6 +25,7 @@ use super::{
         recent_changes::RecentChanges,
         record::Record,
         replica::{JoinStage, Replica, ReplicaRole},
+        row_forms::{EncryptedRows, RowForms},
         sessions::{Session, SessionKey},
         sites::Entry,
         state::HubState,
@@ -39,6 +40,7 @@ use super::{
         OpenMessageFrame, PeerFrame, ProposalFrame, ReplicaFrame, RoleFrame, SessionFrame, WordsFrame,
     },
 };
+use loop_atomjump::encryption::MessageKey;
 use loop_proto::{
     breakage::{self, Breakage},
     ids::{ForumEpoch, ForumId, ForumKey, HubId, HubTime, MessageId, PeerId, RequestId, TaskId},
@@ -67,6 +69,13 @@ pub(super) fn state(frames: &mut Reader<'_>, known: u32) -> Read<HubState> {
     state.next_user = head.next_user;
     state.directory_newest = head.directory_newest;
     state.durable_watermark = head.durable_watermark;
+    state.old_plaintext.has_old_users = head.has_old_users;
+    state.old_plaintext.rewritten_at_ms = head.rewritten_at_ms;
+    state.old_plaintext.peers = head.plaintext_peers.iter().copied().filter_map(PeerId::new).collect();
+    if !head.message_key.is_empty() {
+        state.message_key =
+            Some(MessageKey::from_bytes(&head.message_key).ok_or(bad("the key of messages"))?);
+    }
     state.tasks = Tasks::after(head.trimmed_through);
     read_peers(frames, head.peers, &mut state.peers)?;
     read_forums(frames, &head, &mut state.forums)?;
@@ -318,6 +327,12 @@ fn read_occupancy(frame: &ForumFrame) -> Read<Occupancy> {
         finished: (!frame.many_messages).then_some(finished),
         unfinished: 0,
         empty_since: frame.empty_since_ms.map(HubTime),
+        forms: RowForms {
+            plain_with_recipient: frame.plain_with_recipient,
+            plain_without_recipient: frame.plain_without_recipient,
+            plain_while_confined: frame.plain_while_confined,
+            encrypted: EncryptedRows::from_number(frame.encrypted).ok_or(bad("a forum's encrypted rows"))?,
+        },
     })
 }
 
@@ -392,14 +407,14 @@ fn read_invitation(frame: InvitationFrame) -> Read<Invitation> {
 
 fn read_tasks(frames: &mut Reader<'_>, head: &Head, state: &mut HubState) -> Read<()> {
     for _ in 0..head.trimmed_tasks {
-        let record = frames.record()?;
+        let record = read_record(frames, state)?;
         if record.id.get() > head.trimmed_through {
             return Err(bad("a trimmed task lies in the log"));
         }
         open(state, record)?;
     }
     for _ in 0..head.records {
-        let record = frames.record()?;
+        let record = read_record(frames, state)?;
         if Some(record.id) != state.tasks.next_id() {
             return Err(bad("the log is not dense"));
         }
@@ -414,6 +429,16 @@ fn read_tasks(frames: &mut Reader<'_>, head: &Head, state: &mut HubState) -> Rea
     }
     state.forums.wait_since_oldest();
     Ok(())
+}
+
+/// Snapshots store a record as peers get it, so its body is decrypted here. Forums without ciphertext are spared that work.
+fn read_record(frames: &mut Reader<'_>, state: &HubState) -> Read<Arc<Record>> {
+    let record = frames.record()?;
+    let is_plain = |forum: &Forum| state.rows_ever_encrypted(forum) == EncryptedRows::None;
+    if record.forum.is_none_or(|forum| state.forum(forum).is_some_and(is_plain)) {
+        return Ok(record);
+    }
+    Ok(record.with_plain_body(state.message_key()))
 }
 
 /// Opens a task again, in every place that follows from its being open.
@@ -514,7 +539,7 @@ fn read_aside(frames: &mut Reader<'_>, state: &mut HubState) -> Read<()> {
     let forum = ForumId::new(forum).ok_or(bad("a forum whose facts are kept aside"))?;
     state.aside.set(forum, Some(Kept::newest_of(after, Vec::new())));
     for _ in 0..records {
-        let record = frames.record()?;
+        let record = read_record(frames, state)?;
         if record.forum != Some(forum) || record.facts().is_none() {
             return Err(bad("what is kept aside is not facts of its forum"));
         }

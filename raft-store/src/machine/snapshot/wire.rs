@@ -90,6 +90,16 @@ pub(super) struct Head {
     /// Left out while the log's time has never jumped.
     #[prost(message, optional, tag = "36")]
     pub clock: Option<ClockFrame>,
+    /// Empty before private rows are encrypted.
+    #[prost(bytes = "bytes", tag = "37")]
+    pub message_key: Bytes,
+    /// These three are the fields of `OldPlaintext`.
+    #[prost(bool, tag = "40")]
+    pub has_old_users: bool,
+    #[prost(uint64, tag = "41")]
+    pub rewritten_at_ms: u64,
+    #[prost(uint32, repeated, tag = "42")]
+    pub plaintext_peers: Vec<u32>,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -376,6 +386,15 @@ pub(super) struct ForumFrame {
     pub writable: bool,
     #[prost(message, optional, tag = "23")]
     pub gap: Option<GapFrame>,
+    /// These four are the fields of `RowForms`.
+    #[prost(uint64, tag = "24")]
+    pub plain_with_recipient: u64,
+    #[prost(uint64, tag = "25")]
+    pub plain_without_recipient: u64,
+    #[prost(uint64, tag = "26")]
+    pub plain_while_confined: u64,
+    #[prost(uint32, tag = "27")]
+    pub encrypted: u32,
 }
 
 #[derive(Clone, PartialEq, Message)]
