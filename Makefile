@@ -3,7 +3,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help run build build-servers quick test test-long lint verify fix screenshot bench against corpus sim churn anonymous alerts damage drill backup-speed images upgrade api loss release months seeds breakages simulations stories browsers homes storm storm-million dist dist-test vm vm-twice vm-test clean
+.PHONY: help run build build-servers quick test test-long lint verify fix screenshot bench against corpus sim churn anonymous alerts damage drill backup-speed images upgrade api loss private release months seeds breakages simulations stories browsers homes storm storm-million dist dist-test vm vm-twice vm-test clean
 
 # For `make run`: more flags for loop-local, for example  make run ARGS="--http-port 8090 --data-dir /tmp/loop"
 ARGS ?=
@@ -216,6 +216,11 @@ upgrade: ## Upgrade the newest release, or FROM=commit, one process at a time, w
 loss: ## Lose a server twice, and recover it from volunteers of whom one runs release 0.2.0
 	@cargo build-tests
 	@OLD_PROGRAMS=$$(realpath "$$(scripts/build-commit.sh 8bdc1553 loop-peer)") scripts/nextest --workspace -E 'binary(=e2e) & test(/^model::loss::/)'
+
+private: ## Search all that volunteers receive and store for private text; one of them runs release 0.3.0
+	@cargo build-tests
+	@programs=$$(scripts/build-commit.sh f28bdbd1 loop-hub loop-peer); \
+	OLD_PROGRAMS=$$programs scripts/nextest --workspace -E 'binary(=e2e) & test(/^private_messages::/)'
 
 release: ## Add HEAD, or COMMIT=commit, to the releases that the tests check: records its data and interfaces
 	@scripts/install-tools.sh test

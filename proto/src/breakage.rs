@@ -229,6 +229,12 @@ breakages! {
     ChangedMessageLost = "changed-message-lost",
     /// A recovery prefers the archive of an abandoned recovery, without asking.
     AbandonedRecoveryWins = "abandoned-recovery-wins",
+    /// Peers get the rows of private messages unencrypted.
+    PrivateRowsPlain = "private-rows-plain",
+    /// A private post whose draft is out of date becomes a task for a peer.
+    PrivateTaskOpened = "private-task-opened",
+    /// After a confinement has ended, volunteers get the forum before its private messages are encrypted.
+    PlainCopyReleased = "plain-copy-released",
 }
 
 impl Bug {

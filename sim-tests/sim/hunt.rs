@@ -27,6 +27,7 @@ const STOPPED: &str = "nobody stops without a reason";
 const TAKEN: &[&str] = &["no live copy is taken"];
 const USERS: &[&str] = &["one user per session"];
 
+const LEAK: (&str, &[&str]) = ("private", &["nothing private reaches a volunteer"]);
 const LIES: (&str, &[&str]) = ("liars", &[ANSWERS]);
 const LOSS: (&str, &[&str]) = ("lost-hubs", &["the archive brings the server back"]);
 const PROMISE: (&str, &[&str]) = ("promises", &["what status promised is back"]);
@@ -88,6 +89,7 @@ const fn expected(breakage: Bug) -> (&'static str, &'static [&'static str]) {
         Bug::RemovalsUnreplayed => ("events", &["events keep a list true"]),
         Bug::EventsUnfiltered => ("events", &["events keep secrets"]),
         Bug::ConfinementIgnored => ("confined", &["nothing confined reaches a volunteer"]),
+        Bug::PrivateRowsPlain | Bug::PrivateTaskOpened | Bug::PlainCopyReleased => LEAK,
         Bug::ConfinedUnarchived => ("lost-hubs", &["the archive has everything"]),
         Bug::ArchiveSkipsEntries | Bug::ArchiveDeletedEarly | Bug::ArchiveReusesStale => LOSS,
         Bug::IdsReusedAfterLoss => LOSS,

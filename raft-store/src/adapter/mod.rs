@@ -69,6 +69,9 @@ pub trait ApplySink: Send + Sync {
     fn applied(&self, events: &[Event], applied_index: u64);
     /// The state's digest after an entry at which hubs compare their states.
     fn digested(&self, _index: u64, _digest: u32) {}
+    /// This encoded command is about to be applied to the state, whose lock is held. Only a simulation listens.
+    #[doc(hidden)]
+    fn applying(&self, _state: &HubState, _command: &[u8]) {}
     /// What the state is after each entry, before anybody else sees it; nobody listens but a simulation. The state's
     /// lock is held.
     fn stepped(&self, _state: &HubState, _applied_index: u64) {}
@@ -325,6 +328,7 @@ impl StateMachine {
         for (entry, responder) in batch {
             if let EntryPayload::Normal(proposal) = &entry.payload {
                 bytes += log_bytes::of_entry(proposal.0.len());
+                self.sink.applying(&held.hub, &proposal.0);
             }
             let reply = match apply_entry(&mut held, entry, self.known, &mut events) {
                 Ok(reply) => reply,

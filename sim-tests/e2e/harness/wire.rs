@@ -14,7 +14,8 @@ use tokio::{
     },
 };
 
-type Heard = Arc<Mutex<Vec<u8>>>;
+/// The bytes of each direction of each connection. They are kept apart, so that no other bytes come between the parts of a text.
+type Heard = Arc<Mutex<Vec<Vec<u8>>>>;
 
 /// Whoever connects to where it begins speaks with whoever listens at its end.
 pub struct Wire {
@@ -34,7 +35,13 @@ impl Wire {
 
     /// All that has passed, both ways: what is text can be read.
     pub fn heard(&self) -> String {
-        String::from_utf8_lossy(&self.heard.lock().expect("nobody panics with it")).into_owned()
+        String::from_utf8_lossy(&self.heard.lock().expect("nobody panics with it").concat()).into_owned()
+    }
+
+    /// Whether these bytes have passed, either way.
+    pub fn has(&self, bytes: &[u8]) -> bool {
+        let streams = self.heard.lock().expect("nobody panics with it");
+        streams.iter().any(|stream| memchr::memmem::find(stream, bytes).is_some())
     }
 }
 
@@ -52,13 +59,18 @@ async fn listen_in(begins: TcpListener, end: SocketAddr, heard: Heard) {
 }
 
 async fn pass_on(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, heard: Heard) -> io::Result<()> {
+    let stream = {
+        let mut streams = heard.lock().expect("nobody panics with it");
+        streams.push(Vec::new());
+        streams.len() - 1
+    };
     let mut piece = vec![0; 16 << 10];
     loop {
         let read = from.read(&mut piece).await?;
         if read == 0 {
             return to.shutdown().await;
         }
-        heard.lock().expect("nobody panics with it").extend(&piece[..read]);
+        heard.lock().expect("nobody panics with it")[stream].extend(&piece[..read]);
         to.write_all(&piece[..read]).await?;
     }
 }

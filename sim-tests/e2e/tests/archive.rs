@@ -119,7 +119,7 @@ pub async fn reports(hub: &Installation, code: i32, text: &str) {
 }
 
 /// Starts a peer that has joined again without TLS, behind a wire that keeps all bytes.
-async fn tap(hub: &Installation, peer: Installation) -> Result<(Installation, Wire)> {
+pub async fn tap(hub: &Installation, peer: Installation) -> Result<(Installation, Wire)> {
     eventually("connected", PATIENCE, || async { peer.log().find(" connected").context("not yet") }).await;
     let code = format!("--join-token {}", peer.flag("--join-token").context("no code")?);
     let (mut peer, wire) =

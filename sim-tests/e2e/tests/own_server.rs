@@ -17,6 +17,7 @@ use loop_sim_tests::{
     client::{Commit, Visitor, client},
     conversation::Speaker,
     expect::{self, eventually, unique},
+    hubctl::done,
     installation::Installation,
     operator, oracle,
     site::Person,
@@ -44,17 +45,17 @@ const SOON: Duration = Duration::from_secs(60);
 /// Loads of messages with what was promised.
 type Kept = Vec<(Load, Promises)>;
 
-struct OwnServer {
+pub struct OwnServer {
     database: MariaDb,
-    url: String,
+    pub url: String,
     php: Child,
-    address: SocketAddr,
+    pub address: SocketAddr,
     folder: TempDir,
 }
 
 impl OwnServer {
     /// Made ready as a volunteer does it.
-    async fn start() -> Result<Self> {
+    pub async fn start() -> Result<Self> {
         let (database, folder) = (MariaDb::start(), tempfile::tempdir()?);
         database.query("", "SET GLOBAL sql_mode = ''");
         let url = database.create(DATABASE);
@@ -87,14 +88,14 @@ impl OwnServer {
     }
 
     /// Whether a text is in the files of AtomJump's tables.
-    fn has_bytes(&self, text: &str) -> bool {
+    pub fn has_bytes(&self, text: &str) -> bool {
         self.database.query(DATABASE, "FLUSH TABLES tbl_ssshout FOR EXPORT; UNLOCK TABLES");
         let folder = PathBuf::from(self.database.query("", "SELECT @@datadir").trim()).join(DATABASE);
         !crate::erasure::files_with(&folder, text.as_bytes()).is_empty()
     }
 
     /// Scripts that its PHP has executed.
-    fn executed(&self) -> usize {
+    pub fn executed(&self) -> usize {
         fs::read_to_string(self.folder.path().join("executed")).unwrap_or_default().lines().count()
     }
 
@@ -169,6 +170,8 @@ async fn a_forum_comes_to_a_volunteers_own_server_and_goes_and_nothing_is_lost_w
     )
     .await;
     tell("erased bytes leave AtomJump's tables", its_tables_are_scrubbed(&system, &server, &forum)).await;
+    let private = plugins_see_private_messages_only_if_trusted(&system, &server, &forum);
+    tell("plugins see private messages once the operator allows it", private).await;
     system.assert_nobody_fell();
     Ok(())
 }
@@ -216,8 +219,8 @@ async fn its_tables_are_scrubbed(system: &System, server: &OwnServer, forum: &st
     ann.post("Ann", "kept-4c1e", 0).await?;
     server.follows(system, forum).await;
     assert!(server.has_bytes("erased-4c1e"));
-    loop_sim_tests::hubctl::done(system, 0, &format!("erase message --name {forum} {id} --yes")).await?;
-    loop_sim_tests::hubctl::done(system, 0, "erase wait").await?;
+    done(system, 0, &format!("erase message --name {forum} {id} --yes")).await?;
+    done(system, 0, "erase wait").await?;
     assert_eq!([server.has_bytes("erased-4c1e"), server.has_bytes("kept-4c1e")], [false, true]);
     Ok(())
 }
@@ -347,5 +350,47 @@ async fn a_plugins_script_answers(system: &System, forum: &str) -> Result<()> {
         said.strip_prefix(r#"cb(["say.php","#).and_then(|rest| rest.strip_suffix(r#",false,"hello","b"])"#));
     let user = user.and_then(|user| user.parse::<u32>().ok()).with_context(|| said.clone())?;
     ensure!(user > 0, "{said}");
+    Ok(())
+}
+
+async fn plugins_see_private_messages_only_if_trusted(
+    system: &System,
+    server: &OwnServer,
+    forum: &str,
+) -> Result<()> {
+    let ann = Person::new(&system.hub(0), "Ann", 1)?;
+    ann.write(forum, "who is there?").await?;
+    let to = ann.user().await?;
+    // The PHP's plugin hides this text if it sees it.
+    let whisper = async |forum: &str| {
+        let typing = ann.call("POST typing", json!({"forum": forum})).await?["typing_id"].take();
+        ann.api("POST messages", json!({"forum": forum, "text": "casino", "to": to, "typing_id": typing}))
+            .await
+    };
+    let question = [("callback", "cb"), ("text", "psst"), ("whisper_to", ":414")];
+    let ask_script = || ann.get("plugins/help/say.php", &question);
+
+    let id = whisper(forum).await?.json()["id"].as_u64().context("the message is not written")?;
+    let row = format!(
+        "SELECT CONCAT(enm_status, var_shouted, var_shouted_processed) FROM tbl_ssshout WHERE int_ssshout_id = {id}"
+    );
+    eventually("without a text in AtomJump's tables", SOON, || async {
+        let found = server.database.query(DATABASE, &row);
+        expect::ensure(found == "final", || found.clone())
+    })
+    .await;
+    let refused = ask_script().await?;
+    assert!(refused.status == 503 && refused.body.contains("private"), "{refused:?}");
+
+    let confined = unique("ajps_confined_");
+    done(system, 0, &format!("confine allow {NAME}")).await?;
+    done(system, 0, &format!("confine forum {confined}")).await?;
+    eventually("seen by the plugins", SOON, || async {
+        let posted = whisper(&confined).await?;
+        let asked = ask_script().await?;
+        ensure!(posted.json()["code"] == "HIDDEN" && asked.body.contains("psst"), "{posted:?}, {asked:?}");
+        Ok(())
+    })
+    .await;
     Ok(())
 }

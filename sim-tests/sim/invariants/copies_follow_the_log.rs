@@ -55,7 +55,7 @@ impl Invariant for CopiesFollowTheLog {
         "copies follow the log"
     }
 
-    fn on_record(&mut self, record: &v1::Record) -> Result<(), String> {
+    fn on_record_for_peers(&mut self, record: &v1::Record) -> Result<(), String> {
         let facts = facts_of(record);
         if facts.is_empty() {
             return Ok(());
@@ -138,13 +138,13 @@ mod tests {
     #[test]
     fn a_missed_an_early_and_a_kept_row_are_seen_at_every_position() {
         let mut rule = CopiesFollowTheLog::default();
-        rule.on_record(&record(2, says(10, "a"))).unwrap();
-        rule.on_record(&record(4, says(11, "b"))).unwrap();
-        rule.on_record(&record(6, says(10, "c"))).unwrap();
+        rule.on_record_for_peers(&record(2, says(10, "a"))).unwrap();
+        rule.on_record_for_peers(&record(4, says(11, "b"))).unwrap();
+        rule.on_record_for_peers(&record(6, says(10, "c"))).unwrap();
         let removed = v1::MessageRemoved { id: 11, ..Default::default() };
-        rule.on_record(&record(8, Kind::MessageRemoved(removed))).unwrap();
+        rule.on_record_for_peers(&record(8, Kind::MessageRemoved(removed))).unwrap();
         let hidden = v1::MessageHidden { id: 10, ..Default::default() };
-        rule.on_record(&record(10, Kind::MessageHidden(hidden))).unwrap();
+        rule.on_record_for_peers(&record(10, Kind::MessageHidden(hidden))).unwrap();
         assert!(rule.on_copy(&copy(10, &[(10, "c")])).is_err(), "shown");
         let both = [(10, "a"), (11, "b")];
         assert_eq!(rule.on_copy(&copy(1, &[])), Ok(()));

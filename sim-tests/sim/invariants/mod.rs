@@ -300,7 +300,17 @@ pub trait Invariant: Send {
     /// Its name, as a failure gives it.
     fn name(&self) -> &'static str;
 
-    /// A record was applied by the first hub. In log order, each once.
+    /// The next record is the task of this draft, and peers do not get its request.
+    fn on_private_draft(&mut self, _draft: &v1::DraftTask) -> Result<(), String> {
+        Ok(())
+    }
+
+    /// The next record, as peers get it.
+    fn on_record_for_peers(&mut self, _record: &v1::Record) -> Result<(), String> {
+        Ok(())
+    }
+
+    /// A record was applied by the first hub. In log order, each once. Its rows are not encrypted, and its request is complete.
     fn on_record(&mut self, _record: &v1::Record) -> Result<(), String> {
         Ok(())
     }

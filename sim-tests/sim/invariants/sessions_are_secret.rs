@@ -22,6 +22,10 @@ impl Invariant for SessionsAreSecret {
         Ok(())
     }
 
+    fn on_record_for_peers(&mut self, record: &v1::Record) -> Result<(), String> {
+        self.on_record(record)
+    }
+
     fn on_record(&mut self, record: &v1::Record) -> Result<(), String> {
         let Some(Body::Task(task)) = &record.body else { return Ok(()) };
         let sent = task.encode_to_vec();

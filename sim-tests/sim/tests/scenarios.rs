@@ -24,6 +24,7 @@ fn seeds_of(story: &str) -> std::ops::RangeInclusive<u64> {
         "phases" => 1..=PARTS,
         "link-patterns" => 1..=PATTERN_PARTS,
         "promises" => 1..=SITUATIONS,
+        "private" => 1..=3,
         "migration-steps" | "hub-monorepo-823" => 1..=2,
         _ => 1..=1,
     }
@@ -59,6 +60,11 @@ fn forums_take_posts_while_disk_limits_shrink() {
 #[test]
 fn what_status_promised_is_back_after_a_loss() {
     must_be_fine("promises", 1);
+}
+
+#[test]
+fn no_private_text_reaches_a_volunteer() {
+    must_be_fine("private", 1);
 }
 
 #[test]

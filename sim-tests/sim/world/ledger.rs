@@ -11,11 +11,11 @@ use std::{
 
 use loop_proto::{
     sites::Scope,
-    v1::{self, fact, record::Body},
+    v1::{self, command, fact, record::Body, screened_task},
 };
 use loop_raft_store::{
     adapter::ApplySink,
-    machine::{Event, HubState, sites, snapshot},
+    machine::{Event, HubState, Record, sites, snapshot},
 };
 use parking_lot::Mutex;
 use prost::{Message, bytes::Bytes};
@@ -97,7 +97,7 @@ impl Ledger {
 
     /// A hub's ear, for one life of it.
     pub fn witness(&self, hub: u64) -> Arc<dyn ApplySink> {
-        Arc::new(Witness { ledger: self.clone(), hub, next: Mutex::new(None) })
+        Arc::new(Witness { ledger: self.clone(), hub, next: Mutex::new(None), commands: Mutex::default() })
     }
 
     /// The group's feature level, and how many records it keeps at most.
@@ -315,7 +315,9 @@ impl Ledger {
         }
     }
 
-    fn heard(&self, hub: u64, id: u64, encoded: &Bytes) {
+    fn heard(&self, hub: u64, applied: &Record, command: &[u8]) {
+        let id = applied.id.get();
+        let encoded = &applied.encoded;
         let mut inner = self.inner.lock();
         if inner.ignores_records {
             return;
@@ -352,8 +354,36 @@ impl Ledger {
             if self.trace.prints() {
                 self.trace.remark("log", &story(&record));
             }
-            self.invariants.each(|invariant| invariant.on_record(&record));
+            self.show(record, applied, command);
         }
+    }
+
+    /// Shows a new record to the invariants: first as peers get it, and then with all that hubs keep from them.
+    fn show(&self, mut record: v1::Record, applied: &Record, command: &[u8]) {
+        self.invariants.each(|invariant| invariant.on_record_for_peers(&record));
+        if let (Some(Body::Facts(facts)), Some(plain)) = (&mut record.body, applied.facts()) {
+            facts.facts = plain.facts.clone();
+        }
+        if let Some(Body::Task(task)) = &mut record.body
+            && let Some(draft) = draft_in(command)
+            && let Some(proposed) = draft.task.as_ref().filter(|proposed| proposed.request != task.request)
+        {
+            task.request = proposed.request.clone();
+            self.invariants.each(|invariant| invariant.on_private_draft(&draft));
+        }
+        self.invariants.each(|invariant| invariant.on_record(&record));
+    }
+}
+
+/// The drafted write in an encoded command.
+fn draft_in(command: &[u8]) -> Option<v1::DraftTask> {
+    match v1::Command::decode(command).ok()?.body? {
+        command::Body::DraftTask(draft) => Some(*draft),
+        command::Body::ScreenedTask(screened) => match screened.task? {
+            screened_task::Task::Draft(draft) => Some(draft),
+            screened_task::Task::Append(_) => None,
+        },
+        _ => None,
     }
 }
 
@@ -406,10 +436,17 @@ struct Witness {
     hub: u64,
     /// The record that must come next; unknown at a start and after a snapshot.
     next: Mutex<Option<u64>>,
+    /// The commands of the present batch, by the newest record before each. One that appends nothing gives way to the next.
+    commands: Mutex<BTreeMap<u64, Vec<u8>>>,
 }
 
 impl ApplySink for Witness {
+    fn applying(&self, state: &HubState, command: &[u8]) {
+        self.commands.lock().insert(state.newest(), command.to_vec());
+    }
+
     fn applied(&self, events: &[Event], _applied_index: u64) {
+        let commands = std::mem::take(&mut *self.commands.lock());
         for event in events {
             if let Event::Trimmed { through } = event {
                 let mut inner = self.ledger.inner.lock();
@@ -422,7 +459,8 @@ impl ApplySink for Witness {
                 let what = format!("hub-{} applied record {id} where {due:?} was due", self.hub);
                 self.ledger.invariants.broken("one log", what);
             }
-            self.ledger.heard(self.hub, id, &record.encoded);
+            let (_, command) = commands.range(..id).next_back().expect("only commands append records");
+            self.ledger.heard(self.hub, record, command);
         }
     }
 

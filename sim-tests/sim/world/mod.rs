@@ -8,6 +8,7 @@ pub mod disk;
 pub mod faults;
 pub mod geography;
 mod hosts;
+mod leaks;
 mod ledger;
 pub mod liar;
 mod log;
@@ -31,6 +32,7 @@ mod watcher;
 use std::{
     collections::{BTreeMap, BTreeSet},
     fmt,
+    ops::Range,
     sync::Arc,
     time::Duration,
 };
@@ -124,6 +126,10 @@ pub struct World {
     /// Where copies are, by what is on disks.
     copies: Copies,
     forums: Vec<String>,
+    /// The forums of whisperers. The oracle does not know their messages, but their copies are compared with the log.
+    private_forums: Arc<Mutex<Vec<String>>>,
+    /// The peers that must get no private text.
+    leaks_forbidden_to: Range<usize>,
     visitors: Vec<(String, Net)>,
     logged: Arc<Mutex<Logged>>,
     faults: faults::Active,
@@ -195,6 +201,8 @@ impl World {
             presence: Presence::default(),
             copies: Copies::default(),
             forums: (0..shape.forums).map(|number| format!("forum{number}x{seed:x}")).collect(),
+            private_forums: Arc::default(),
+            leaks_forbidden_to: 0..0,
             visitors: Vec::new(),
             logged,
             faults: faults::Active::default(),
@@ -382,6 +390,7 @@ impl World {
             let (shortest, longest) = self.shape.pace.look_ms;
             self.look_at =
                 self.sim.elapsed() + Duration::from_millis(self.rng.random_range(shortest..longest));
+            self.look_for_leaks()?;
             self.look_at_copies()?;
         }
         self.check()?;

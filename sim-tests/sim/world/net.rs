@@ -229,7 +229,7 @@ impl Socket {
     fn note_read(&mut self, bytes: &[u8]) {
         if let Some((marker, has_come)) = &mut *self.state.watched.lock() {
             self.tail.extend(bytes);
-            *has_come |= self.tail.windows(marker.len()).any(|part| part == *marker);
+            *has_come |= memchr::memmem::find(&self.tail, marker).is_some();
             self.tail.drain(..self.tail.len().saturating_sub(marker.len()));
         }
     }

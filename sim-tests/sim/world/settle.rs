@@ -69,7 +69,12 @@ impl World {
         let copies = self.copies(true).map_err(Failure)?;
         let mut by_forum: BTreeMap<usize, Vec<Copy>> = BTreeMap::new();
         for copy in copies {
-            by_forum.entry(copy.number).or_default().push(copy);
+            if copy.number < self.forums.len() {
+                by_forum.entry(copy.number).or_default().push(copy);
+            } else {
+                // The oracle has no commits of a whisperer's forum.
+                self.invariants.each(|invariant| invariant.on_copy(&copy));
+            }
         }
         self.count_moved();
         let commits = self.oracle.commits();
@@ -77,6 +82,7 @@ impl World {
         for users in self.all_users().map_err(Failure)? {
             self.invariants.each(|invariant| invariant.on_users(&users));
         }
+        self.look_for_leaks()?;
         self.check()?;
         self.only_liars_are_found_out()
     }
@@ -327,7 +333,8 @@ impl World {
         let db = db.unchecked_transaction()?;
         let Some(cursor) = cursor(&db).optional()? else { return Ok(Vec::new()) };
         let mut copies = Vec::new();
-        for (number, name) in self.forums.iter().enumerate() {
+        let private_forums = self.private_forums.lock();
+        for (number, name) in self.forums.iter().chain(private_forums.iter()).enumerate() {
             let key = ForumKey::of_name(name.as_bytes()).to_hex();
             // One that was closed and opened anew may be here twice, until what is left of the first is deleted.
             let mut found = db.prepare("SELECT int_layer_id FROM tbl_layer WHERE passcode = ?1")?;

@@ -11,6 +11,7 @@ pub mod keeper;
 pub mod photographer;
 mod site_client;
 pub mod troll;
+mod whisperer;
 
 use std::{io, time::Duration};
 

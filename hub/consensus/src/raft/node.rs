@@ -146,6 +146,12 @@ impl ApplySink for Told {
         self.group.digests.own(own, hubs, StateDigest { index, digest });
     }
 
+    fn applying(&self, state: &HubState, command: &[u8]) {
+        if let Some(witness) = &self.witness {
+            witness.applying(state, command);
+        }
+    }
+
     fn stepped(&self, state: &HubState, applied_index: u64) {
         if let Some(witness) = &self.witness {
             witness.stepped(state, applied_index);

@@ -43,6 +43,8 @@ pub(super) fn lost_hubs(world: &mut World) -> Result<(), Failure> {
     world.desk.order(Order::Archive);
     until(world, "the operator is done", |world| world.desk.is_idle())?;
     world.add_confidant();
+    world.forbid_leaks_to(TRUSTED..);
+    world.add_whisperers(1);
     until(world, "a first copy", |world| world.peers[SLOW].folder.join("archive/head").exists())?;
 
     let cipher = Cipher::new(&recovery_key());

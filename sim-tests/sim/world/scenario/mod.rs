@@ -20,6 +20,7 @@ mod moves;
 mod outdated;
 mod peers;
 mod phased;
+mod private;
 mod promises;
 mod rot;
 mod sessions;
@@ -332,6 +333,14 @@ pub const SCENARIOS: &[Scenario] = &[
     Scenario::new("chaos", "everything, overlapping, in any order", mixed::chaos),
     Scenario::new("promises", "what status promised is back after the loss of all hubs", promises::promises)
         .in_a(promises::shape),
+    Scenario::new("private", "no private text reaches a volunteer, whatever fails", private::private)
+        .in_a(private::shape),
+    Scenario::new(
+        "private-upgrade",
+        "after an upgrade, volunteers lose the private texts that they had",
+        private::upgrade,
+    )
+    .in_a(private::shape),
 ];
 
 /// The story of this name.
