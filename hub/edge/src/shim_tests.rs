@@ -554,3 +554,11 @@ fn a_peer_reads_each_field_of_a_logged_form_as_the_hub_has_drafted_it() {
         assert_eq!(read.text(field), sent.params.text(field), "{field}");
     }
 }
+
+#[test]
+fn a_logged_form_has_only_a_rounded_location() {
+    let sent = call(&format!("{POST}&lat=48.8583701&lon=-2.2944813")).call;
+    let (logged, _) = sent.to_write().unwrap().encode();
+    let form = String::from_utf8_lossy(&logged.form);
+    assert!(logged.query.is_empty() && form.ends_with("&lat=48.9&lon=-2.3"), "{form}");
+}

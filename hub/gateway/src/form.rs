@@ -3,7 +3,7 @@
 //! Hubs and peers of every release read logged forms. `sim-tests/e2e/releases/logged_writes.json` pins what they contain.
 
 use bytes::Bytes;
-use loop_atomjump::{message_id, post::Post};
+use loop_atomjump::{anonymize, message_id, post::Post};
 use loop_proto::{
     credentials::SITE,
     php_params::{self, Params},
@@ -19,7 +19,7 @@ use crate::{
 const PASSED_ON: [&str; 5] = ["callback", "lang", "lat", "lon", "remoteapp"];
 
 impl Write {
-    /// Reads the write in a call to a PHP route. Returns `None` if the call names no forum.
+    /// Reads the write in a call to a PHP route, and rounds its location. Returns `None` if the call names no forum.
     pub fn decode(call: &ClientCall, client: Client, action: Action) -> Option<Self> {
         let params = &call.params;
         let opening = call.opens.as_ref();
@@ -30,7 +30,9 @@ impl Write {
             is_feedback_id: params.non_empty("passcode").is_none(),
             general: opening.map(|opening| opening.general.clone()).unwrap_or_default(),
         };
-        let passed_on = PASSED_ON.into_iter().filter_map(|field| Some((field, params.get(field)?.to_vec())));
+        let passed_on = PASSED_ON
+            .into_iter()
+            .filter_map(|field| Some((field, anonymize::field(field, params.get(field)?))));
         Some(Self {
             msg_id: params.text("msg_id"),
             page_url: params.text("clientremoteurl"),

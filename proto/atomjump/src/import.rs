@@ -9,6 +9,7 @@ use loop_proto::{
 
 use crate::{
     annotations::Annotations,
+    anonymize::{self, BEFORE_AUTHOR},
     escape,
     markup::is_harmless,
     new_rows,
@@ -19,9 +20,6 @@ use crate::{
 const TEXTS_BYTES_MAX: usize = crate::view::ROW_BYTES_MAX - 128;
 /// Longest of the texts that AtomJump keeps beside them, characters.
 const SHORT_CHARS_MAX: usize = 255;
-
-/// What stands before the author's address and number in a message's markup.
-const BEFORE_AUTHOR: &str = "<a href='#' onclick='whisper(\"";
 
 /// Why a message is of no use to anybody any more, if so.
 pub fn why_useless(row: &v1::MessageStored) -> Option<&'static str> {
@@ -76,7 +74,8 @@ fn written_anew(row: &v1::MessageStored) -> String {
 }
 
 /// The user as volunteers' machines may know them.
-pub fn user(row: v1::UserStored) -> v1::UserStored {
+pub fn user(mut row: v1::UserStored) -> v1::UserStored {
+    anonymize::user(&mut row);
     v1::UserStored {
         id: row.id,
         last_ip: short(&row.last_ip),
@@ -161,7 +160,8 @@ impl<'a> Renumbering<'a> {
     pub fn row(self, row: Kind, of: Option<ForumId>, now_s: u64) -> Option<Kind> {
         let Raised { joined, keeps_sessions, .. } = self.0.first()?;
         Some(match (row, of) {
-            (Kind::MessageStored(row), Some(forum)) => {
+            (Kind::MessageStored(mut row), Some(forum)) => {
+                anonymize::message(&mut row);
                 let is_draft = !row.active && row.status() == MessageStatus::Typing;
                 let is_kept = *keeps_sessions && (is_shown(&row) || is_draft);
                 let row = if is_kept { sanitized(row) } else { message(row) }.ok()?;
@@ -326,6 +326,22 @@ mod tests {
     }
 
     #[test]
+    fn an_imported_private_message_keeps_its_readers_and_loses_their_addresses() {
+        let row = v1::MessageStored {
+            html: written().html.replace("192.101.57.107", "2001:db8::7"),
+            author_address: "2001:db8::7".into(),
+            whisper_to_address: "2001:db8::8".into(),
+            whisper_to_id: Some(415),
+            ..written()
+        };
+        let row = taken(row, 100).unwrap();
+        assert!(!format!("{row:?}").contains("db8") && row.html.contains("0.0.0.0:464"), "{row:?}");
+
+        let sees = |user| crate::view::Viewer { user, ip: "192.97.98.99", group: None }.sees(&row);
+        assert_eq!([Some(464), Some(465), Some(415), None].map(sees), [true, true, false, false]);
+    }
+
+    #[test]
     fn replies_and_reactions_follow_the_new_numbers() {
         let annotated = |id, user_ids| {
             let reactions = vec![v1::Reaction { emoji: "👍".into(), user_ids }];
@@ -410,7 +426,7 @@ mod tests {
     fn private_message_to_an_address_is_kept_with_sessions() {
         let migration = Raised { messages: 0, users: 0, keeps_sessions: true, ..RAISED };
         let taken = |row| migration.row(Kind::MessageStored(row), ForumId::new(178), 100);
-        let to_address = v1::MessageStored { whisper_to_address: "192.1.1.1".into(), ..written() };
+        let to_address = v1::MessageStored { whisper_to_address: "192.97.98.99".into(), ..written() };
         assert_eq!(taken(to_address.clone()), Some(Kind::MessageStored(to_address)));
         assert_eq!(taken(v1::MessageStored { active: false, ..written() }), None);
     }
@@ -441,6 +457,7 @@ mod tests {
         let row = v1::UserStored {
             id: 414,
             email: Some("ann@example.org".into()),
+            last_ip: "203.0.113.7".into(),
             phone: "1".into(),
             confirm_code: "c".into(),
             password_hash: secret(),
@@ -449,6 +466,7 @@ mod tests {
         let Some(Kind::UserStored(user)) = RAISED.row(Kind::UserStored(row.clone()), None, 0) else {
             panic!("no user")
         };
+        assert_eq!(user.last_ip, "0.0.0.0");
         let private = (user.email, user.phone, user.confirm_code, user.password_hash);
         assert_eq!((user.id, private), (464, (None, String::new(), String::new(), None)));
         assert_eq!(RAISED.row(Kind::UserStored(row), ForumId::new(7), 0), None);

@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use loop_atomjump::Role;
+use loop_atomjump::{Role, anonymize};
 use loop_proto::{
     ids::{ForumId, HubTime, TaskId},
     v1,
@@ -40,6 +40,13 @@ pub(super) struct Session {
     pub record: Arc<v1::SessionRecord>,
     /// When it was last used or changed, in the log's time without its jumps.
     pub stored_at: HubTime,
+}
+
+impl Session {
+    /// Returns the session with a rounded location, or `None` if it needs no change.
+    pub(super) fn with_rounded_location(&self) -> Option<Self> {
+        Some(Self { record: Arc::new(anonymize::session(&self.record)?), stored_at: self.stored_at })
+    }
 }
 
 /// Somebody who shows a session's id, as the hubs know them.
@@ -116,6 +123,18 @@ impl Sessions {
         for (stored_at, id) in all {
             let Some(session) = self.by_id.get(&id).cloned() else { continue };
             self.store(id, Session { stored_at: HubTime(stored_at.0.saturating_sub(by_ms)), ..session });
+        }
+    }
+
+    /// Rounds the locations that earlier releases have kept, because a post without a location gets its session's.
+    pub(super) fn round_locations(&mut self) {
+        let rounded: Vec<(SessionKey, Session)> = self
+            .by_id
+            .iter()
+            .filter_map(|(id, session)| Some((*id, session.with_rounded_location()?)))
+            .collect();
+        for (id, session) in rounded {
+            self.store(id, session);
         }
     }
 

@@ -2,7 +2,7 @@
 
 use expect_test::expect;
 use loop_proto::v1::{Endpoint, fact::Kind};
-use loop_raft_store::machine::Bounds;
+use loop_raft_store::machine::{Bounds, level};
 
 use crate::story::{Answer, Lie, Sent, Story};
 
@@ -234,4 +234,22 @@ fn an_answer_that_breaks_a_rule_is_refused_and_the_honest_one_after_it_wins() {
     "#]]
     .assert_eq(&story.told());
     assert!(story.copies.message(2867).unwrap().text.ends_with("hi"));
+}
+
+#[test]
+fn the_upgrade_to_encryption_rounds_the_locations_of_sessions_and_changes_the_notices() {
+    let mut story = Story::with_a_forum(Bounds::STANDARD).at_level(level::ENCRYPTION - 1);
+    story.send(shout("message=a&lat=48.85837"));
+    story.send(shout("message=b&lon=2.294481"));
+    story.answer(answer(4));
+    assert_eq!(story.state.session("abc").unwrap().latitude, "48.85837");
+    assert!(story.state.exposure().new_messages);
+
+    let mut story = story.at_level(level::ENCRYPTION);
+    assert_eq!(story.state.session("abc").unwrap().latitude, "48.9");
+    let exposure = story.state.exposure();
+    assert!(!exposure.new_messages && exposure.old_messages && exposure.images, "{exposure:?}");
+
+    story.answer(answer(5));
+    assert_eq!(story.state.session("abc").unwrap().longitude, "2.3");
 }
