@@ -12,6 +12,10 @@ pub mod content;
 pub mod credentials;
 pub mod digest;
 pub mod disk_space;
+#[doc(hidden)]
+pub mod extension;
+#[doc(hidden)]
+pub mod exposure;
 pub mod hub_folder;
 pub mod ids;
 pub mod import_file;

@@ -5,6 +5,7 @@ use http::{
     header::{CACHE_CONTROL, CONTENT_SECURITY_POLICY},
 };
 use loop_atomjump::{Words, escape::attr};
+use loop_proto::exposure::Exposure;
 
 use super::{
     answer::{self, Answer},
@@ -100,9 +101,15 @@ pub fn multi(hubs: usize) -> Answer {
 }
 
 /// `chat-privacy`: what visitors are told where neither the site nor the operator has a notice.
-pub fn privacy() -> Answer {
+///
+/// With `?json`, it returns what volunteers can read, so that the other pages can say it in their own language.
+pub fn privacy(exposure: Exposure, query: Option<&str>) -> Answer {
+    if query.is_some_and(|query| query.starts_with("json")) {
+        return answer::json(StatusCode::OK, serde_json::json!(exposure).to_string());
+    }
+    let page = include_str!("../../web/privacy.html").replace("{{volunteers}}", &exposure.notice());
     let policy = "default-src 'none'; style-src 'self'; img-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
-    own_page(include_str!("../../web/privacy.html").to_owned(), HeaderValue::from_static(policy))
+    own_page(page, HeaderValue::from_static(policy))
 }
 
 /// `/join`: explains an invitation to a volunteer. It is the same for all, because its script reads the code.

@@ -115,7 +115,7 @@ impl<'a> RequestPath<'a> {
             "/site" => Route::Site,
             "/sites" => Route::SitesPage,
             join_code::PAGE => Route::Join,
-            "/chat-privacy" if !self.api => Route::PrivacyPage,
+            "/chat-privacy" => Route::PrivacyPage,
             "/unread" => Route::Unread,
             "/download" => Route::Peer(Endpoint::Download),
             "/session" => Route::Peer(Endpoint::Session),

@@ -230,7 +230,7 @@ impl Edge {
             Route::SitesPage | Route::EmbedPage => {
                 pages::sites(&head.base_url, &hubs(), mail_links::language(parts))
             }
-            Route::PrivacyPage => pages::privacy(),
+            Route::PrivacyPage => pages::privacy(self.gateway.exposure(), parts.uri.query()),
             Route::Hubs => pages::hubs(&head.base_url, &hubs()),
             Route::AssistNames if self.mounts.assist.is_some() => self.names(parts, &head).await,
             Route::AssistSavings => self.savings(parts),

@@ -14,6 +14,9 @@ pub struct Invitation {
     pub expires_at_ms: u64,
     /// Whether its machines get nothing but the encrypted archive.
     pub is_archive_only: bool,
+    /// The notice of what volunteers can read. It is empty in an invitation for a device.
+    #[doc(hidden)]
+    pub volunteers_read: String,
     /// Where peers dial the hubs, with commas between the addresses.
     pub hubs: String,
     /// The programs that this hub offers. Of two of a kind, the first counts.

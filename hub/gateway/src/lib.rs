@@ -21,7 +21,8 @@ use bytes::Bytes;
 use futures::{future::BoxFuture, stream::BoxStream};
 use loop_atomjump::{Answer, find::Wanted, options::Outcome, post::Post};
 use loop_proto::{
-    bots::BotToken, content::ContentHash, ids::MessageId, session::IdempotencyKey, uploads::UploadName, v1,
+    bots::BotToken, content::ContentHash, exposure::Exposure, ids::MessageId, session::IdempotencyKey,
+    uploads::UploadName, v1,
 };
 
 use self::write::Write;
@@ -309,6 +310,12 @@ pub trait Gateway: Send + Sync + 'static {
     /// Whether accounts can make sites.
     fn has_sites(&self) -> bool {
         false
+    }
+
+    /// Returns the private content that this server's volunteers can read.
+    #[doc(hidden)]
+    fn exposure(&self) -> Exposure {
+        Exposure::UNKNOWN
     }
 
     /// What the join code with this hash is good for now.

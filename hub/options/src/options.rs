@@ -218,7 +218,7 @@ pub struct Options {
     #[arg(long, env = "LOOP_HUB_COPY_GRACE_S", help_heading = PEERS)]
     pub copy_grace_s: Option<u64>,
     /// Owners whom you trust with password-protected forums: "ann,bob". The same on all hubs. Owners of peers
-    /// can read the forums on them, so these forums move to peers of the owners named here; other peers keep
+    /// see who writes in their forums, so these forums move to peers of the owners named here; other peers keep
     /// them only while there are too few of these. A peer's owner is set by its join code or by `hubctl peer
     /// trust` [default: all owners, but no new peers that joined with the --join-token]
     #[arg(long, env = "LOOP_HUB_PRIVATE_FORUMS", help_heading = PEERS)]

@@ -27,6 +27,7 @@ use loop_hub_ops::{
 use loop_hub_projection::{Live, Wants};
 use loop_net::io::Io;
 use loop_proto::{
+    exposure::Exposure,
     ids::ForumKey,
     peer_downloads::{FOLDER, PeerDownload},
     session::IdempotencyKey,
@@ -287,12 +288,17 @@ impl Gateway for HubGateway {
         self.log.read(|state| state.sites().policy().is_some_and(|policy| policy.enabled))
     }
 
+    fn exposure(&self) -> Exposure {
+        self.log.read(HubState::exposure)
+    }
+
     fn invitation(&self, code: [u8; 32], within: Duration) -> BoxFuture<'_, Result<Invitation, CallError>> {
         Box::pin(async move {
             // The code may have been made, used or revoked through another hub a moment ago.
             self.log.fresh(Instant::now() + within).await?;
             let now = self.log.now();
             let mut invitation = Invitation::default();
+            invitation.volunteers_read = self.exposure().notice();
             invitation.hubs = hubs_in_join_code(&self.mesh);
             self.log.read(|state| {
                 if let Some((number, code)) = state.join_codes().of_hash(&code) {

@@ -22,8 +22,8 @@
  *   against: number[], proven: boolean }} Evidence
  *
  * @typedef {{ state: 'ok' | 'warning' | 'down', working: string, is_safe: boolean, loss: string, next_step: string,
- *   next: string, sites: number, volunteers: number, volunteers_connected: number, has_downloads: boolean,
- *   public_url: string }} Overview
+ *   next: string, sites: number, volunteers: number, volunteers_connected: number, encryption?: string[], has_downloads: boolean,
+ *   volunteers_read: string, public_url: string }} Overview
  *
  * @typedef {{ peer: number, condition: string, at_ms: number | null, bytes: number, failure: string }} ArchiveCopy
  *

@@ -5,7 +5,7 @@ import { deviceCommands, downloadFor, installation, upkeep } from './commands.js
 /**
  * The hub's verdict. Only that of a good or used code has more than a state.
  * @typedef {{state: string, group?: number, reason?: string, owner?: string, expires_at_ms?: number, archive_only?: boolean,
- *   join_code?: string, downloads?: Download[]}} Invitation
+ *   volunteers_read?: string, join_code?: string, downloads?: Download[]}} Invitation
  */
 
 const RETRY_MS = 5000;
@@ -56,6 +56,8 @@ function render() {
 
   /** @type {Record<string, unknown>} */
   const texts = {
+    // A hub of an earlier release sends no notice, and encrypts nothing.
+    volunteers_read: 'Volunteers can read the forums that they store, private messages too.',
     ...invitation,
     host: location.hostname,
     expires: new Date(expires).toLocaleString('en-GB', { dateStyle: 'long', timeStyle: 'short' }),

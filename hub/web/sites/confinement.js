@@ -13,16 +13,35 @@ import { text } from './texts.js';
 
 const POLL_MS = 2000;
 
-/** @param {Info} info */
-function describe({ confinement, exposed_forums: forums, exposed_images: images, trusted_peers: copies, has_volunteers: hasVolunteers }) {
-  if (!confinement.confined) {
+/**
+ * The private content that volunteers can read.
+ * @typedef {{ new_messages: boolean, old_messages: boolean, images: boolean }} Exposure
+ */
+
+/** A hub of an earlier release does not say, and encrypts nothing. */
+const UNKNOWN = { new_messages: true, old_messages: true, images: true };
+
+/** @returns {Promise<Exposure>} */
+const askExposure = () => fetch('chat-privacy?json').then((answer) => (answer.ok ? answer.json() : UNKNOWN)).catch(() => UNKNOWN);
+
+/**
+ * @param {Info} info
+ * @param {Exposure} exposure
+ */
+function describe({ confinement, exposed_forums: forums, exposed_images: images, trusted_peers: copies, has_volunteers: hasVolunteers }, exposure) {
+  if (!confinement.confined && exposure.new_messages) {
     return text(hasVolunteers ? 'volunteers-store' : 'volunteers-will-store');
+  }
+  if (!confinement.confined) {
+    const exceptions = [exposure.images && text('volunteers-see-images'), exposure.old_messages && text('not-recalled')];
+    return [text('volunteers-read-public'), ...exceptions.filter(Boolean)].join(' ');
   }
   return `${forums + images ? text('still-exposed', forums + images) : text('confined', copies)} ${text('not-recalled')}`;
 }
 
 /** @param {import('./api.js').Site} site */
 export async function confinementForm(site) {
+  const exposure = await askExposure();
   const [confined, members] = [checkbox(false), checkbox(false)];
   const state = h('p', { role: 'status', id: 'confinement' });
   const form = h('form', {}, state, field('confine', confined), field('members-only', members), hint(text('members-hint')), submit('set'));
@@ -37,7 +56,7 @@ export async function confinementForm(site) {
   async function show(action) {
     /** @type {Info} */
     const info = (await ask(site.id, action)).confinement;
-    state.textContent = describe(info);
+    state.textContent = describe(info, exposure);
     if (info.exposed_forums + info.exposed_images) {
       showLater();
     }
@@ -47,7 +66,8 @@ export async function confinementForm(site) {
   let before = await show({ show_confinement: {} });
   [confined.checked, members.checked] = [before.confined, before.members_only];
   return onSubmit(form, async () => {
-    const question = before.members_only && !members.checked ? 'open-to-all-question' : before.confined && !confined.checked && 'open-to-volunteers-question';
+    const aboutVolunteers = exposure.new_messages ? 'open-to-volunteers-question' : 'store-on-volunteers-question';
+    const question = before.members_only && !members.checked ? 'open-to-all-question' : before.confined && !confined.checked && aboutVolunteers;
     if (question && !window.confirm(text(question))) {
       return '';
     }

@@ -143,6 +143,7 @@ async function invitesVolunteerAndSendsMail(page, server) {
   const command = await valueOf(page, 'Or the command');
   const { overview } = await page.evaluate(async () => (await fetch('/api/summary')).json());
   await sees(page, '#invite-task', overview.has_downloads ? 'has the downloads' : 'offers no downloads');
+  assert.match(await page.locator('#invite-notice').textContent(), /who wrote to whom/);
 
   // The volunteer connects while the operator is typing, which must disturb neither the text nor the focus.
   await page.locator('#step-mail summary').press('Enter');

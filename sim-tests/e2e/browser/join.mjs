@@ -32,12 +32,12 @@ export default async (person) => {
   }
   await page.goto(links.archive);
   await sees('you do not get its key');
-  assert.equal(await page.getByText('private messages too').isVisible(), false);
+  assert.equal(await page.getByText('who wrote to whom').isVisible(), false);
 
   // A mail program has put a slash before the code.
   await page.goto(links.good.replace('#', '/#'));
   assert.equal(page.url(), links.good);
-  await sees('private messages too');
+  await sees('who wrote to whom');
   await sees('<i>dee</i>');
   await page.getByLabel('Debian, Ubuntu').check();
   await page.getByLabel('Processor').selectOption('amd64');

@@ -155,11 +155,11 @@ export default async (person, { email }) => {
 
   // Whoever writes privately is told of volunteers, and the owner that nothing can be confined in a group without anchors.
   await ben.place.locator('#to-owners').click();
-  await ben.place.locator('#volunteers').filter({ hasText: 'Volunteers who store this chat' }).waitFor();
-  assert.match(await (await fetch(await ben.place.locator('#volunteers a').evaluate((link) => link.href))).text(), /Who can read it/);
+  await ben.place.locator('#volunteers').filter({ hasText: 'cannot read private messages, but can see the images' }).waitFor();
+  assert.match(await (await fetch(await ben.place.locator('#volunteers a').evaluate((link) => link.href))).text(), /Private ones are encrypted.* also see the images/);
   await ben.place.locator('#whisper-cancel').click();
   await press('Settings');
-  await page.locator('#confinement').filter({ hasText: 'can read them, private ones too' }).waitFor();
+  await page.locator('#confinement').filter({ hasText: /Private ones are encrypted.* also see the images/ }).waitFor();
   await page.getByLabel('Members only').check();
   await page.getByRole('button', { name: 'Set', exact: true }).click();
   await page.locator('#said').filter({ hasText: 'no trusted machine' }).waitFor();

@@ -75,12 +75,16 @@ async fn volunteers_never_get_what_is_confined() -> Result<()> {
     let markers: Vec<_> =
         secret.iter().flat_map(|(text, image, _)| [text, image]).chain([&private.1]).collect();
     assert_apart(&volunteers, &[&public.0, &public.1], &markers).await;
-    for (forum, is_readable) in [(&confined, false), (&open, true)] {
+    // In the open site, a private text is encrypted, and its image stays on the anchor.
+    assert!(!has(&volunteers, &private.0));
+    for forum in [&confined, &open] {
         assert_eq!(
             guest.act("", forum, json!({"status": {}})).await?["status"]["volunteers_can_read"],
-            is_readable
+            false
         );
     }
+    let notice = hub.hubctl("invite --owner dan").await?.out;
+    assert!(notice.contains("encrypted,") && !notice.contains("images"), "{notice}");
     let paths = format!("{},{},{}", secret[0].2, private.2, public.2);
     let shared = guest.get("assist/names", &[("paths", &paths)]).await?.json();
     assert_eq!(shared.as_object().context("no names")?.keys().collect::<Vec<_>>(), [&public.2]);
@@ -150,6 +154,46 @@ async fn confining_later_moves_the_copies_and_volunteers_scrub_theirs() -> Resul
     assert_eq!(hub.done("confine allow ben").await?["trusted_peers"], 2);
     assert_apart(&volunteers[1..2], &markers, &[]).await;
     assert!(!markers.iter().any(|marker| has(&volunteers[..1], marker) || has(&volunteers[2..], marker)));
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn older_messages_are_encrypted_when_a_confinement_ends_and_when_a_forum_gets_a_password() -> Result<()>
+{
+    let (hub, mut volunteers) = with_volunteers().await?;
+    let owner = Person::with_account(&hub.url, "Olga", 1).await?;
+    let guest = Person::new(&hub.url, "Ian", 2)?;
+    let site = owner.create_site(json!({})).await?;
+    let forum = format!("{site}/chat");
+    let [private, public, locked] = ["private1zq", "public2zq", "locked3zq"].map(Marker::from);
+
+    hub.done(&format!("confine site {site}")).await?;
+    guest.call("POST messages", json!({"forum": forum, "text": "private1zq", "to_staff": true})).await?;
+    guest.write(&forum, "public2zq").await?;
+    owner.write("locked", "locked3zq").await?;
+    assert_apart(&volunteers, &[&locked], &[&private, &public]).await;
+    hub.done(&format!("confine site {site} --off")).await?;
+    assert_apart(&volunteers, &[&public], &[&private]).await;
+
+    let sleeper = volunteers.chunks(1).position(|one| has(one, &locked)).context("no holder")?;
+    volunteers[sleeper].kill().await?;
+    hub.done("confine passwords --off").await?;
+    let password =
+        [("passcode", "locked"), ("email-opt", &owner.email()), ("setforumpassword", "open sesame")];
+    owner.form("confirm.php", &password, &[]).await?;
+    eventually("status waits only for the sleeper", PATIENCE, || async {
+        let status = hub.hubctl("--json status").await?.json()?.to_string();
+        ensure!(status.contains("encryption: the files of 1 volunteer "), "{status}");
+        Ok(())
+    })
+    .await;
+    assert_eq!(volunteers.chunks(1).filter(|one| has(one, &locked)).count(), 1);
+
+    volunteers[sleeper].start("")?;
+    hub.until("all have scrubbed", "status", |said| !said.to_string().contains("encryption: ")).await;
+    assert_apart(&volunteers, &[&public], &[&private, &locked]).await;
+    assert!(owner.read(&forum).await?.concat().contains("private1zq"));
+    assert!(owner.read("locked").await?.concat().contains("locked3zq"));
     Ok(())
 }
 

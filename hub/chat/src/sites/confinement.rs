@@ -187,8 +187,13 @@ pub(super) async fn hand_down(cx: &Context<'_>, forums: &[ForumKey], is_desk: bo
     Ok(())
 }
 
-/// Whether what is written in a forum may be stored on a peer that is not trusted. `site` is the one that it is in, or would join.
+/// Whether an untrusted peer may get a new private message of a forum, or its images, unencrypted. `site` is the one that the forum
+/// is in, or would join.
 pub(super) fn is_readable_by_volunteers(state: &HubState, key: ForumKey, site: Option<Scope>) -> bool {
+    let exposure = state.exposure();
+    if !exposure.new_messages && !exposure.images {
+        return false;
+    }
     match state.forum_by_key(key).and_then(|id| state.forum(id)) {
         Some(forum) if state.is_confined(forum) => state.is_exposed(forum),
         _ => !state.confinement_of(key, site).confined && state.has_volunteers(),

@@ -114,6 +114,7 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
             Command::Erase(DataCommand::Device(command)) => self.device(command).await,
             Command::Erase(DataCommand::Archive(command)) => self.archive(command).await,
             Command::Erase(DataCommand::Check) => self.check().await,
+            Command::Erase(DataCommand::Decrypt { key_file }) => self.decrypt(key_file).await,
             Command::Erase(DataCommand::Clock(command)) => self.clock(*command).await,
             Command::Erase(DataCommand::Dashboard) => {
                 self.print(&LoginLinkView { link: self.admin.login_link().await? })
@@ -396,11 +397,11 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
                     Err(error) if invite.archive_only => return Err(error),
                     reply => reply.is_ok_and(|reply| reply.key_id.is_empty()),
                 };
-                let has_downloads =
-                    self.admin.overview().await.ok().flatten().map(|overview| overview.has_downloads);
+                let overview = self.admin.overview().await.ok().flatten();
                 let made = InviteView::from(made)
                     .with_archive(invite.archive_only, lacks_archive)
-                    .with_downloads(has_downloads);
+                    .with_downloads(overview.as_ref().map(|overview| overview.has_downloads))
+                    .with_notice(overview.map(|overview| overview.volunteers_read));
                 self.print(&if invite.qr { made.with_qr() } else { made })
             }
             Some(InviteCommand::List) => self.print(&JoinCodesView::from(self.admin.join_codes().await?)),

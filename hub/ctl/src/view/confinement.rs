@@ -1,6 +1,6 @@
 //! Whether something is confined, and how far its copies have moved. Its JSON is that of `sites.proto`.
 
-use loop_proto::v1;
+use loop_proto::{exposure::Exposure, v1};
 use serde::Serialize;
 
 use super::{super::table::Width, View};
@@ -11,6 +11,9 @@ pub struct ConfinementView {
     /// The beginning of the first sentence.
     #[serde(skip)]
     pub subject: &'static str,
+    /// The notice of what volunteers can read. Hubs of earlier releases have none.
+    #[serde(skip)]
+    pub volunteers_read: Option<String>,
     /// What the hubs say.
     #[serde(flatten)]
     pub info: v1::ConfinementInfo,
@@ -20,9 +23,10 @@ impl View for ConfinementView {
     fn text_within(&self, _now_ms: u64, width: Width) -> String {
         let (subject, info, own) = (self.subject, &self.info, self.info.confinement.unwrap_or_default());
         let state = match (own.confined || info.inherited, info.exposed_forums, info.exposed_images) {
-            (false, ..) => format!(
-                "{subject} not confined: volunteers may hold copies, and can read private messages in them."
-            ),
+            (false, ..) => {
+                let notice = self.volunteers_read.clone().unwrap_or_else(|| Exposure::UNKNOWN.notice());
+                format!("{subject} not confined: volunteers may hold copies. {notice}")
+            }
             (true, 0, 0) => format!(
                 "{subject} confined: only trusted peers get what is written. Whatever volunteers were sent before cannot be recalled."
             ),

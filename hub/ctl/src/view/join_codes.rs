@@ -1,7 +1,7 @@
 //! Join codes: a new one as it is given to somebody, and what became of the others.
 
 use loop_net::join_code::names_only_this_machine;
-use loop_proto::v1;
+use loop_proto::{exposure::Exposure, v1};
 use serde::Serialize;
 
 use super::{
@@ -27,6 +27,8 @@ pub struct InviteView {
     lacks_archive: bool,
     #[serde(skip)]
     has_downloads: Option<bool>,
+    #[serde(skip)]
+    volunteers_read: Option<String>,
     #[serde(flatten)]
     info: CodeView,
 }
@@ -56,6 +58,7 @@ impl From<v1::MakeJoinCodeReply> for InviteView {
             is_archive_only: false,
             lacks_archive: false,
             has_downloads: None,
+            volunteers_read: None,
             info: reply.info.unwrap_or_default().into(),
         }
     }
@@ -75,6 +78,11 @@ impl InviteView {
     /// Notes whether the invitation page offers a download. Hubs of earlier releases do not say.
     pub fn with_downloads(self, has_downloads: Option<bool>) -> Self {
         Self { has_downloads, ..self }
+    }
+
+    /// Notes what volunteers can read. Hubs of earlier releases do not say.
+    pub fn with_notice(self, volunteers_read: Option<String>) -> Self {
+        Self { volunteers_read, ..self }
     }
 
     fn stays_here(&self) -> bool {
@@ -100,13 +108,14 @@ impl View for InviteView {
         let here = if self.stays_here() { width.wrap(here, 0) } else { String::new() };
         let qr = self.qr.as_deref().unwrap_or_default();
         let truth = if self.is_archive_only {
-            "This machine gets the encrypted archive, and nothing that it could read."
+            "This machine gets the encrypted archive, and nothing that it could read.".to_owned()
         } else {
-            "Volunteers can read the forums that they hold, private messages too; `hubctl confine` keeps sites and forums from them."
+            let notice = self.volunteers_read.clone().unwrap_or_else(|| Exposure::UNKNOWN.notice());
+            format!("{notice} `hubctl confine` keeps sites and forums from them.")
         };
         let advice = "The archive is off. After `hubctl archive on`, your peers and one key can bring back a lost server.";
         let advice = if self.lacks_archive { width.wrap(advice, 0) } else { String::new() };
-        let [first, next, truth] = [&first, &next, truth].map(|text| width.wrap(text, 0));
+        let [first, next, truth] = [&first, &next, &truth].map(|text| width.wrap(text, 0));
         let send = match self.has_downloads {
             Some(true) => {
                 "Send the volunteer this link. Its page has the code, the downloads, and the steps for their computer:"

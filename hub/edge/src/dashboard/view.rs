@@ -105,7 +105,9 @@ pub fn overview(overview: &v1::OverviewReply) -> Value {
         "next": overview.next,
         "sites": overview.sites,
         "volunteers": overview.volunteers,
+        "encryption": overview.encryption,
         "volunteers_connected": overview.volunteers_connected,
+        "volunteers_read": overview.volunteers_read,
         "has_downloads": overview.has_downloads,
         "public_url": overview.public_url,
     })

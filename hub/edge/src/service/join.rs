@@ -104,6 +104,7 @@ fn describe(code: &JoinCode, invitation: &Invitation) -> Value {
         "owner": invitation.owner,
         "expires_at_ms": invitation.expires_at_ms,
         "archive_only": invitation.is_archive_only,
+        "volunteers_read": invitation.volunteers_read,
         "join_code": join_code,
         "downloads": invitation.downloads.iter().map(download).collect::<Vec<_>>(),
     })

@@ -56,8 +56,10 @@ pub(super) fn overview(cx: &AdminContext, health: &v1::HealthReport) -> v1::Over
         sites: progress.sites,
         volunteers: progress.volunteers,
         volunteers_connected: connected.count() as u64,
+        volunteers_read: cx.log.read(HubState::exposure).notice(),
         has_downloads: cx.chat.has_bundled_peer() || cx.log.read(has_published_peer),
         public_url: cx.chat.public_url().unwrap_or_default().to_owned(),
+        encryption: cx.health.encryption_progress(),
         overloads: overloads.into_iter().map(|overload| overload.text).collect(),
     }
 }

@@ -88,7 +88,10 @@ function changed() {
   timer = window.setTimeout(rested, RESTED_MS);
 }
 
-const showVolunteers = () => { byId('volunteers').hidden = !((whisperTo || site.isAtDesk()) && site.status.volunteers_can_read); };
+function showVolunteers() {
+  byId('volunteers').hidden = !((whisperTo || site.isAtDesk()) && site.status.volunteers_can_read);
+  byId('volunteers-text').textContent = text(site.isTextExposed() ? 'volunteers-read' : 'volunteers-see-images');
+}
 
 function showContext() {
   const answered = replyTo?.name.replace(/^Anon(?= \d)/, text('nobody'));

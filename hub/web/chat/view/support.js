@@ -56,7 +56,8 @@ function drawDesk() {
   document.body.classList.toggle('away', site.isAtDesk() && Boolean(desk?.away));
   greeting.hidden = !site.isAtDesk() && !isTeams;
   const inbox = h('a', { href: site.managePage(), target: '_blank', rel: 'noopener' }, text('manage-site'));
-  greeting.replaceChildren(...(isTeams ? [`${text('desk-staff')} `, inbox] : [desk?.greeting || text('desk-greeting')]));
+  const builtIn = site.isTextExposed() ? text('desk-greeting') : `${text('desk-greeting')} ${text('desk-private')}`;
+  greeting.replaceChildren(...(isTeams ? [`${text('desk-staff')} `, inbox] : [desk?.greeting || builtIn]));
   Object.assign(away, { hidden: !site.isAtDesk() || !desk?.away, textContent: desk?.away_notice || text('desk-away') });
 }
 

@@ -69,7 +69,8 @@ function progressOf(peers) {
 }
 
 /** @param {import('../types.js').Summary} summary */
-export function renderInviteForm({ archive, peers }) {
+export function renderInviteForm({ archive, overview, peers }) {
+  setText('invite-notice', overview.volunteers_read);
   byId('invite-no-archive').hidden = archive.on;
   if (!isResultShown()) return;
 
