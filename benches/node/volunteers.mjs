@@ -1,5 +1,6 @@
 // What volunteers cost a standalone server: `node volunteers.mjs PROGRAMS [POSTS] [HUB FLAGS…]`.
 // A server alone and one with five volunteers take turns. It prints a line of JSON for each part, with the median of the rounds.
+// It also compares private messages with public ones, on the server with volunteers. `ONLY=private` measures nothing else.
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -12,13 +13,15 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { crc32, deflateSync } from 'node:zlib';
 
 import { textOf } from './age_messages.mjs';
-import { post, startHub } from './age_server.mjs';
+import { post, sendAll, startHub } from './age_server.mjs';
 
 /** @import { AddressInfo } from 'node:net' */
 /** @typedef {Awaited<ReturnType<typeof startHub>>} Hub */
 
 const OWNERS = ['ann', 'ben', 'cleo', 'dan', 'eve'];
 const FORUMS = 200;
+/** The forums with only private messages, and those with only public ones. Each has one visitor, who writes and reads. */
+const CONVERSATIONS = 32;
 const ROUNDS = Number(process.env.ROUNDS ?? 7);
 /** Images that each round reads, in both sizes. None is read twice, because the hub would have it in memory. */
 const IMAGES = Number(process.env.IMAGES ?? 20);
@@ -133,23 +136,111 @@ async function read(urls) {
 }
 
 /**
- * Measures both servers in turn, and prints the medians.
+ * Measures two sides in turn, and prints the medians. The ratio is that of the second side to the first.
+ * @template Side
  * @param {object} title
- * @param {(hub: Hub) => Promise<number>} measure
+ * @param {Record<string, Side>} sides
+ * @param {(side: Side) => Promise<number>} measure
  */
-async function compare(title, measure) {
+async function compare(title, sides, measure) {
   /** @type {number[][]} */
   const rounds = [];
   for (let round = 0; round < ROUNDS; round += 1) {
-    const order = round % 2 ? [helped, alone] : [alone, helped];
+    const order = round % 2 ? Object.values(sides).reverse() : Object.values(sides);
     const both = [await measure(order[0]), await measure(order[1])];
     rounds.push(round % 2 ? both.reverse() : both);
   }
   /** @param {(pair: number[]) => number} figure */
   const sorted = (figure) => rounds.map((pair) => Number(figure(pair).toFixed(2))).sort((one, other) => one - other);
-  const [ratios, middle] = [sorted(([without, beside]) => beside / without), ROUNDS >> 1];
-  const [without, beside] = [0, 1].map((side) => sorted((pair) => pair[side])[middle]);
-  console.log(JSON.stringify({ ...title, alone: without, with_volunteers: beside, ratio: ratios[middle], ratios }));
+  const ratios = sorted(([first, second]) => second / first);
+  const middle = ROUNDS >> 1;
+  const medians = Object.keys(sides).map((name, side) => [name, sorted((pair) => pair[side])[middle]]);
+  console.log(JSON.stringify({ ...title, ...Object.fromEntries(medians), ratio: ratios[middle], ratios }));
+}
+
+/**
+ * Sends one round of requests to the server with volunteers, and returns how many it answered in a second.
+ * @param {(visitor: number, number: number) => { query?: string, body?: string }} request
+ */
+async function rate(request) {
+  const count = Number(postsInRound);
+  const begun = performance.now();
+  let sent = 0;
+  await sendAll(helped.port, () => {
+    if (sent === count) return undefined;
+    const visitor = sent % CONVERSATIONS;
+    const { query = '', body = '' } = request(visitor, sent++);
+    return `${body ? 'POST' : 'GET'} /api/v1/messages?${query} HTTP/1.1\r\nhost: localhost\r\nloop-session: ${sessionOf(visitor)}\r\n`
+      + `content-type: application/json\r\ncontent-length: ${Buffer.byteLength(body)}\r\n\r\n${body}`;
+  });
+  const perSecond = Math.round((1000 * count) / (performance.now() - begun));
+  // Peers that are still storing this round would slow the other side's.
+  await sleep(1000);
+  return perSecond;
+}
+
+/** @param {number} visitor */
+const sessionOf = (visitor) => `abcdefghij0123456789ab${1000 + visitor}`;
+
+/**
+ * Returns the queries for all pages of a visitor's forum, the newest first. It checks that the visitor sees the right kind of messages.
+ * @param {string} kind
+ * @param {number} visitor
+ */
+async function pagesOf(kind, visitor) {
+  const queries = [`forum=${kind}${visitor}&limit=25`];
+  for (;;) {
+    const answer = await fetch(`http://127.0.0.1:${helped.port}/api/v1/messages?${queries.at(-1)}`, { headers: { 'loop-session': sessionOf(visitor) } });
+    const { messages, older } = await answer.json();
+    assert.equal(Boolean(messages[0].private), kind === 'private');
+    if (!older) return queries;
+    queries.push(`${queries[0]}&before=${older}`);
+  }
+}
+
+async function comparePrivate() {
+  const recipient = JSON.parse(await helped.get('/api/v1/messages?forum=forum0&limit=1')).messages[0].author.id;
+  const kinds = { public: 'public', private: 'private' };
+  /** @param {string} kind */
+  const posts = (kind) => rate((visitor, number) => {
+    const to = kind === 'private' ? recipient : 0;
+    return { body: JSON.stringify({ forum: `${kind}${visitor}`, name: `N${visitor}`, text: textOf(number), to }) };
+  });
+  // The first round opens the forums, and is not measured.
+  for (const kind of Object.values(kinds)) await posts(kind);
+  await compare({ per_s: 'posts' }, kinds, posts);
+
+  /** @type {Record<string, string[][]>} */
+  const pages = {};
+  for (const kind of Object.values(kinds)) {
+    pages[kind] = await Promise.all(Array.from({ length: CONVERSATIONS }, (_, visitor) => pagesOf(kind, visitor)));
+  }
+  await compare({ per_s: 'reads of the newest page' }, pages, (queries) => rate((visitor) => ({ query: queries[visitor][0] })));
+  // Pages below the cache come from a peer, so the hub decrypts the private ones.
+  await compare({ per_s: 'reads of all pages in turn' }, pages, (queries) => rate((visitor, number) => {
+    const own = queries[visitor];
+    return { query: own[Math.floor(number / CONVERSATIONS) % own.length] };
+  }));
+}
+
+async function compareServers() {
+  const servers = { alone, with_volunteers: helped };
+  await compare({ processor_us_per_post: '1 writer' }, servers, (hub) => write(hub, 1, Math.ceil(Number(postsInRound) / 4)));
+  await compare({ processor_us_per_post: '32 writers' }, servers, (hub) => write(hub, 32, Number(postsInRound)));
+
+  /** @type {Map<Hub, string[]>} */
+  const unread = new Map([[alone, []], [helped, []]]);
+  for (const [hub, urls] of unread) {
+    for (let image = 0; image < ROUNDS * IMAGES; image += 1) urls.push(...await share(hub));
+  }
+  // Two volunteers get each image a few seconds after its message. Before that, the hub has no slow holder to choose.
+  await until(async () => {
+    const folders = await Promise.all(OWNERS.map((owner) => readdir(join(folder, owner, 'content')).catch(() => [])));
+    return folders.flat().length >= 2 * (await readdir(join(folder, 'helped/anchor/content'))).length;
+  });
+  isSlow = true;
+  await compare({ ms_per_image: 'on the anchor' }, servers, (hub) => read(unread.get(hub)?.splice(0, 2 * IMAGES) ?? []));
+  isSlow = false;
 }
 
 const hurried = ['--peer-probation-s=1', '--copy-grace-s=0'];
@@ -168,21 +259,8 @@ try {
 
   for (const hub of [alone, helped]) await write(hub, 8, 3 * FORUMS);
   await settle(helped, 1 + OWNERS.length);
-  await compare({ processor_us_per_post: '1 writer' }, (hub) => write(hub, 1, Math.ceil(Number(postsInRound) / 4)));
-  await compare({ processor_us_per_post: '32 writers' }, (hub) => write(hub, 32, Number(postsInRound)));
-
-  /** @type {Map<Hub, string[]>} */
-  const unread = new Map([[alone, []], [helped, []]]);
-  for (const [hub, urls] of unread) {
-    for (let image = 0; image < ROUNDS * IMAGES; image += 1) urls.push(...await share(hub));
-  }
-  // Two volunteers get each image a few seconds after its message. Before that, the hub has no slow holder to choose.
-  await until(async () => {
-    const folders = await Promise.all(OWNERS.map((owner) => readdir(join(folder, owner, 'content')).catch(() => [])));
-    return folders.flat().length >= 2 * (await readdir(join(folder, 'helped/anchor/content'))).length;
-  });
-  isSlow = true;
-  await compare({ ms_per_image: 'on the anchor' }, (hub) => read(unread.get(hub)?.splice(0, 2 * IMAGES) ?? []));
+  if (process.env.ONLY !== 'private') await compareServers();
+  await comparePrivate();
 } catch (error) {
   throw new Error(`the data is kept in ${folder}`, { cause: error });
 } finally {
