@@ -12,6 +12,7 @@ use tonic_prost_build::{Builder, FileDescriptorSet};
 
 /// Messages with sessions, passwords, join codes or names of forums in them: they cannot be printed.
 const SECRET: &[&str] = &[
+    ".loop.p2p.v1.Extension",
     "SendMessageRequest",
     "SendMessageReply",
     "ListMessagesRequest",
@@ -41,6 +42,9 @@ const SECRET: &[&str] = &[
     "NewAddress",
     "ArchiveReply",
     "ArchiveSettings",
+    "MessageKeyRequest",
+    "MessageKeyReply",
+    "DecryptRequest",
     "DevicesReply",
     "LoginLinkReply",
 ];
@@ -77,8 +81,15 @@ const ADDED_METHODS: &[&str] = &[
 ];
 
 /// Added methods that only our own crates call. They get a default body too, and are not offered to other programs.
-const INTERNAL_METHODS: &[&str] =
-    &["overview", "make_login_link", "reclaim", "share_problems", "select_images"];
+const INTERNAL_METHODS: &[&str] = &[
+    "overview",
+    "make_login_link",
+    "reclaim",
+    "share_problems",
+    "select_images",
+    "exchange_message_key",
+    "decrypt_messages",
+];
 
 /// Messages whose Rust types only our own crates use. They are not offered to other programs, so they can gain fields.
 const INTERNAL: &[&str] = &[
@@ -87,8 +98,18 @@ const INTERNAL: &[&str] = &[
     "LoginLinkRequest",
     "LoginLinkReply",
     "ReclaimRequest",
+    "MessageKeyRequest",
+    "MessageKeyReply",
+    "DecryptRequest",
+    "DecryptReply",
     "ShareProblemsRequest",
     "ShareProblemsReply",
+    "Extension",
+    "RewriteMessages",
+    "MessageRewrite",
+    "RewriteUsers",
+    "ForumEncrypted",
+    "PeersScrubbed",
 ];
 
 fn patch_added_methods(generated: &Path) -> Result<(), Box<dyn Error>> {
@@ -158,6 +179,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "mail",
         "gaps",
         "erasure",
+        "extension",
         "drafts",
         "devices",
         "sites",

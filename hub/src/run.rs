@@ -202,6 +202,7 @@ impl Parts {
             spawn(self.sites().run_duties(self.raft.clone())),
             spawn(leader::run(self.leader())),
             spawn(admin::run_checks(self.admin())),
+            spawn(admin::run_encryption(self.admin(), self.env.sink())),
             spawn(admin::watch_newer_data(self.admin())),
             spawn(admin::run_archive(self.admin(), self.env.sink(), self.archived_settings())),
             spawn(self.mesh.realtime.clone().tell_lists(self.shutdown.clone())),

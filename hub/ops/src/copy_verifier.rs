@@ -3,7 +3,8 @@
 use std::io::{self, Read};
 
 use bytes::{Buf, Bytes};
-use futures::{StreamExt, stream};
+use futures::{StreamExt, TryStreamExt, stream};
+use loop_atomjump::encryption::{MessageKey, decrypt};
 use loop_hub_fleet::{integrity::count_wrong, transfer::CopyStream};
 use loop_peer::backend::embedded::read_checkpoint;
 use loop_proto::{
@@ -11,8 +12,8 @@ use loop_proto::{
     ids::ForumKey,
     v1::{self, fact::Kind},
 };
-use loop_raft_store::machine::KnownMessages;
-use tokio::sync::mpsc;
+use loop_raft_store::{log_store::Sink, machine::KnownMessages};
+use tokio::{runtime::Handle, sync::mpsc};
 use tonic::Status;
 
 const CHUNKS_WAITING_MAX: usize = 4;
@@ -24,6 +25,7 @@ pub(super) struct Expected {
     pub key: ForumKey,
     /// The fingerprints from before and after the copy was made.
     pub known: Option<(KnownMessages, KnownMessages)>,
+    pub message_key: Option<MessageKey>,
 }
 
 impl Expected {
@@ -57,7 +59,7 @@ impl Expected {
         stream::unfold(Some((chunks, sender)), next).chain(end.filter_map(std::future::ready)).boxed()
     }
 
-    /// Passes on the rows, and says what is wrong with the messages among them. Fails if the bytes are no copy of the forum.
+    /// Passes on the rows as the peer has them, and says what is wrong with its messages. Fails if the bytes are no copy of the forum.
     pub fn read(
         &self,
         bytes: impl Read,
@@ -65,6 +67,8 @@ impl Expected {
     ) -> io::Result<Option<String>> {
         let (mut digester, mut batch, mut has_forum) = (Digester::default(), Vec::new(), false);
         let (mut after, mut last, mut wrong) = (0, 0, 0);
+        // A row that does not decrypt is wrong even if it has no fingerprint.
+        let mut unreadable = 0;
         let count = |rows: &[_], ids| {
             self.known.as_ref().map_or(0, |(before, now)| count_wrong([before, now], rows, ids))
         };
@@ -85,13 +89,17 @@ impl Expected {
                         after = last;
                     }
                     last = row.id;
-                    batch.extend(row.active.then(|| row.clone()));
+                    if row.active {
+                        let mut plain = row.clone();
+                        unreadable += u64::from(decrypt(self.message_key.as_ref(), &mut plain).is_err());
+                        batch.push(plain);
+                    }
                 }
                 _ => {}
             }
             digester.add(row);
         }
-        match wrong + count(&batch, (after, u32::MAX)) {
+        match u64::max(wrong + count(&batch, (after, u32::MAX)), unreadable) {
             0 if !has_forum => Err(io::Error::other("it lacks the forum's own row")),
             0 if digester.finish().sha256[..] != self.header.digest[..] => {
                 Err(io::Error::other("its rows do not have the announced digest"))
@@ -100,6 +108,19 @@ impl Expected {
             wrong => Ok(Some(format!("{wrong} of its messages are missing, altered or deleted"))),
         }
     }
+}
+
+/// A copy for a parser that blocks. A simulation has no thread that could wait, so it gets all chunks first.
+pub(super) async fn reader(work: Sink, chunks: CopyStream) -> Result<Box<dyn Read + Send>, Status> {
+    let mut chunks = chunks.map_ok(|chunk| chunk.data);
+    if work != Sink::Thread {
+        return Ok(Box::new(ChunkReader::new(chunks.try_collect::<Vec<_>>().await?.into_iter().map(Ok))));
+    }
+    let runtime = Handle::current();
+    let broken = |status: Status| io::Error::new(io::ErrorKind::BrokenPipe, status.message());
+    Ok(Box::new(ChunkReader::new(std::iter::from_fn(move || {
+        Some(runtime.block_on(chunks.next())?.map_err(broken))
+    }))))
 }
 
 /// The chunks as a blocking reader.

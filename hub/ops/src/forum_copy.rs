@@ -28,8 +28,23 @@ impl OpenCopy {
         forum: ForumId,
         without_majority: bool,
     ) -> Result<Self, Status> {
+        Self::of_peer(log, mesh, transfer, forum, None, without_majority).await
+    }
+
+    /// Gets the copy of this `source`, or else of the best one.
+    pub async fn of_peer(
+        log: &AgreedLog,
+        mesh: &Mesh,
+        transfer: &Transfer,
+        forum: ForumId,
+        source: Option<PeerId>,
+        without_majority: bool,
+    ) -> Result<Self, Status> {
         let before = log.read(|state| state.known_messages(forum));
-        let (peer, mut chunks) = transfer.keep_with_source(forum).await?;
+        let (peer, mut chunks) = match source {
+            Some(peer) => (peer, transfer.keep_from(peer, Some(forum)).await?),
+            None => transfer.keep_with_source(forum).await?,
+        };
         let first = chunks.next().await.transpose()?.unwrap_or_default();
         let header = first.header.clone().ok_or_else(|| Status::unavailable("the copy has no header"))?;
         if !without_majority {
@@ -39,7 +54,12 @@ impl OpenCopy {
             // Without a majority, a peer may be ahead of this hub.
             let is_comparable = !without_majority || header.cursor <= state.newest();
             let known = before.zip(state.known_messages(forum)).filter(|_| is_comparable);
-            Some(Expected { header, key: state.forum(forum)?.key, known })
+            Some(Expected {
+                header,
+                key: state.forum(forum)?.key,
+                known,
+                message_key: state.message_key().cloned(),
+            })
         });
         Ok(Self {
             expected: expected.ok_or_else(|| Status::not_found(format!("{forum} has been closed")))?,

@@ -7,6 +7,7 @@ mod archive;
 mod archive_progress;
 mod copy_verifier;
 pub mod doctor;
+mod encryption;
 mod forum_copy;
 pub mod health;
 pub mod sizes;

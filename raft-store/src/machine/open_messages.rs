@@ -103,6 +103,10 @@ impl OpenMessages {
         self.awaited.contains_key(&id)
     }
 
+    pub fn get(&self, id: MessageId) -> Option<&OpenMessage> {
+        self.by_id.get(&id)
+    }
+
     pub fn contains(&self, id: MessageId) -> bool {
         self.by_id.get(&id).is_some()
     }

@@ -16,6 +16,8 @@ SESSIONS = {"Ann": "ann0000000000000000000000a", "Bob": "bob00000000000000000000
 STRANGER = "str0000000000000000000000d"
 TEXTS = ["hello", "a<b & \"c\" 'd'", "see http://example.org/a?b=1", "Grüße 👋 日本語", "back\\slash"]
 ACCOUNT = ("carol@example.org", "correct horse")
+PRIVATE = "for Bob only"
+ENCRYPTED = "[encrypted-v1]"
 PUBLISHED = "body { color: teal }\n"
 
 # With these, a few hundred messages are enough for snapshots, and for a task log that has lost its beginning.
@@ -88,7 +90,7 @@ def whisper_and_delete(system: System) -> None:
     for forum in FORUMS:
         rows = ann.read(forum)
         recipient = re.findall(r'whisper\("([^"]+)"', rows[-2]["text"])[0]
-        ann.post(forum, f"for Bob only in {forum}", whisper_to=recipient)
+        ann.post(forum, f"{PRIVATE} in {forum}", whisper_to=recipient)
         bob.post(forum, f"oops in {forum}")
         bob.post(forum, f"the last word in {forum}")
         ann.delete(forum, int(rows[-1]["id"]))
@@ -133,8 +135,33 @@ def open_stored(release: Path, engine: str, work: Path) -> tuple[Path, dict[str,
 def check_data(programs: Path, release: Path, work: Path) -> None:
     for engine in ENGINES:
         data, recorded = open_stored(release, engine, work)
+        # The peers of the killed system are behind, and get their private messages only after the upgrade.
+        require(engine == "segment" or peer_files_with(data, PRIVATE), "the record has no private message in plaintext")
         with System(programs, data) as system:
+            await_encryption(system)
             check_whole(system, recorded)
+
+
+def peer_files_with(data: Path, text: str) -> list[Path]:
+    return [path for path in data.glob("peer-*/**/*") if path.is_file() and text.encode() in path.read_bytes()]
+
+
+def await_encryption(system: System) -> None:
+    """Once status says that nothing is left to encrypt, volunteers have the public messages and no private one."""
+
+    def is_done() -> None:
+        # The notes appear with the feature level, which hubs raise a moment after they have started.
+        require(peer_files_with(system.data, ENCRYPTED), "no message is encrypted")
+        notes = json.loads(system.hubctl("--json", "status").stdout)["health"]["notes"]
+        left = [note for note in notes if note.startswith("encryption: ")]
+        if left and "the files of" in left[0]:
+            system.hubctl("erase", "wait")
+        require(not left, f"status says {left}")
+
+    eventually(is_done)
+    readable = eventually(lambda: peer_files_with(system.data, PRIVATE))
+    require(not readable, f"private messages are in {readable}")
+    require(eventually(lambda: peer_files_with(system.data, "the last word")), "the search finds no public message")
 
 
 def check_whole(system: System, recorded: dict[str, Any]) -> None:

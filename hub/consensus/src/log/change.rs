@@ -85,6 +85,18 @@ impl Change for v1::erasure_step::Step {
     }
 }
 
+impl Change for v1::extension::Command {
+    type Outcome = ();
+
+    fn into_body(self) -> command::Body {
+        Self::into_body(self)
+    }
+
+    fn outcome(_: outcome::Kind) -> Option<()> {
+        Some(())
+    }
+}
+
 impl Change for v1::DraftTask {
     type Outcome = v1::TaskAppended;
 

@@ -16,8 +16,8 @@ use super::context::LeaderContext;
 const PAUSE_FACTOR: u32 = 4;
 const PAUSE_MAX: Duration = Duration::from_millis(50);
 
-/// Untrusted peers scrub what was confined once nothing has been taken from them for so long. Anybody can cause that with a password, so
-/// such a scrub keeps a distance from the one before.
+/// Untrusted peers scrub what was confined or encrypted once nothing has been taken from them for so long. Anybody can cause that with a
+/// password, so such a scrub keeps a distance from the one before.
 const QUIET: Duration = Duration::from_secs(8);
 const APART: Duration = Duration::from_secs(600);
 
@@ -27,12 +27,15 @@ pub(super) struct Scrubbing {
     job: JoinSet<Option<()>>,
     /// When it has last begun a scrub of what was confined.
     hurried_at: Option<Instant>,
+    /// The log's time of the last rewrite of old rows that no scrub covers, and when this leader has first seen it.
+    rewritten: Option<(u64, Instant)>,
 }
 
 impl Scrubbing {
     /// `withdrawn_at`: when something was last taken from an untrusted peer.
     pub(super) fn step(&mut self, cx: &LeaderContext, withdrawn_at: Option<Instant>) {
         self.job.try_join_next();
+        let withdrawn_at = withdrawn_at.max(self.rewritten_at(cx));
         let now_ms = cx.log.monotonic_now().0;
         let is_urgent = withdrawn_at > self.hurried_at
             && withdrawn_at.is_some_and(|at| at.elapsed() >= QUIET)
@@ -50,6 +53,17 @@ impl Scrubbing {
             }
             self.job.spawn(run(cx.clone(), (!is_under_way).then_some(v1::BeginScrub { urgent: is_urgent })));
         }
+    }
+
+    /// Returns when old rows were last stored again, unless a scrub has begun since.
+    fn rewritten_at(&mut self, cx: &LeaderContext) -> Option<Instant> {
+        let at_ms = cx.log.read(|state| {
+            let at_ms = state.old_plaintext().rewritten_at_ms;
+            (at_ms > state.scrub()?.as_of_ms).then_some(at_ms)
+        })?;
+        // A scrub that was proposed since then has failed to begin, so the rewrite counts as new.
+        self.rewritten.take_if(|(seen_ms, seen_at)| *seen_ms != at_ms || Some(*seen_at) <= self.hurried_at);
+        Some(self.rewritten.get_or_insert_with(|| (at_ms, Instant::now())).1)
     }
 }
 

@@ -76,6 +76,22 @@ impl Transfer {
         Ok(self.open_one_of(sources, &wanted, "the archive", place).await?.1)
     }
 
+    /// Gets one peer's copy of a forum, or of all users, with all in it that this hub has applied.
+    #[doc(hidden)]
+    pub async fn keep_from(&self, peer: PeerId, forum: Option<ForumId>) -> Result<CopyStream, Status> {
+        let forum_id = forum.map_or(0, ForumId::get);
+        let place = self.relays.enter(forum_id)?;
+        let through = self.log.read(|state| match forum {
+            Some(forum) => state.forum(forum).map(|forum| forum.newest_facts),
+            None => Some(state.directory_newest()),
+        });
+        let invitation_id = through.ok_or_else(|| Status::not_found("the forum has been closed"))?;
+
+        let wanted = Wanted { forum_id, invitation_id, ..Wanted::default() };
+        let sources = self.mesh.presence.find_all([peer]);
+        Ok(self.open_one_of(sources, &wanted, "the leader", place).await?.1)
+    }
+
     async fn open_one_of(
         &self,
         sources: Vec<Source>,

@@ -168,6 +168,11 @@ async fn invite(cx: &AdminContext, id: RequestId, wanted: Wanted) -> Result<v1::
     if cx.log.read(|state| {
         state.peer(target).and(state.forum(forum)).is_some_and(|forum| !state.may_hold(target, forum))
     }) {
+        if cx.log.read(|state| state.forum(forum).is_some_and(|forum| !state.is_confined(forum))) {
+            return Err(Status::failed_precondition(format!(
+                "{target} may hold {forum} once its older private messages are encrypted; `hubctl status` shows the progress"
+            )));
+        }
         return Err(Status::failed_precondition(format!(
             "{forum} is confined, and {target} may not hold it: choose an anchor, or run `hubctl confine allow {target}`"
         )));

@@ -12,11 +12,12 @@ use loop_proto::{
     ids::ForumId,
     v1,
 };
-use loop_raft_store::machine::HubState;
+use loop_raft_store::{log_store::Sink, machine::HubState};
 use tokio::time::{Instant, sleep};
 use tonic::Code;
 
 use super::{checks, context::AdminContext};
+use crate::encryption::{self, PassContext};
 
 /// One less than the hours of a week, so that a hub which is off every night does not always miss the same turns.
 const TURNS: u64 = 167;
@@ -37,6 +38,13 @@ pub fn run_checks(cx: AdminContext) -> BoxFuture<'static, ()> {
             })
             .await;
     })
+}
+
+/// While this hub leads, stores old private messages again, so that peers get them encrypted.
+#[doc(hidden)]
+pub fn run_encryption(cx: AdminContext, work: Sink) -> BoxFuture<'static, ()> {
+    let AdminContext { raft, log, mesh, health, transfer, .. } = cx;
+    Box::pin(encryption::run(PassContext { raft, log, mesh, health, transfer, work }))
 }
 
 /// Follows up on what this hub's reads and backups have noticed.

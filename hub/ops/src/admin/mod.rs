@@ -29,6 +29,7 @@ mod limits;
 mod lists;
 mod login_links;
 mod members;
+mod message_key;
 mod overview;
 mod page;
 mod pass_on;
@@ -48,6 +49,8 @@ pub use archive::run_archive;
 #[doc(hidden)]
 pub use archive::watch_newer_data;
 pub use check_schedule::run_checks;
+#[doc(hidden)]
+pub use check_schedule::run_encryption;
 pub use context::AdminContext;
 pub use desk::desk;
 pub use device_registry::DeviceRegistry;

@@ -1,16 +1,15 @@
 //! Puts a snapshot, and checked copies of forums and files, into one peer's archive.
 
 use std::{
-    io::{self, Read, Write},
+    io::{self, Write},
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
     },
 };
 
-use futures::{StreamExt, TryStreamExt};
+use futures::TryStreamExt;
 use loop_archive::Generation;
-use loop_hub_fleet::transfer::CopyStream;
 use loop_peer::backend::embedded::read_directory;
 use loop_proto::{
     breakage::{self, Breakage},
@@ -18,11 +17,7 @@ use loop_proto::{
     ids::ForumId,
     v1,
 };
-use loop_raft_store::{
-    log_store::Sink,
-    machine::{HubState, snapshot},
-};
-use tokio::runtime::Handle;
+use loop_raft_store::machine::{HubState, snapshot};
 use tonic::Status;
 
 use super::{
@@ -31,7 +26,7 @@ use super::{
     link::Fault,
     upload::Upload,
 };
-use crate::{agreement::fresh, copy_verifier::ChunkReader, forum_copy::OpenCopy};
+use crate::{agreement::fresh, copy_verifier::reader, forum_copy::OpenCopy};
 
 /// Operators' log filters know this file's lines by this name.
 const LOG_TARGET: &str = "loop_hub_ops::admin::archive::capture";
@@ -240,17 +235,4 @@ impl Capture {
         });
         Ok(v1::ArchivedRows { cursor: header.cursor, facts: Some(facts.await?), ..Default::default() })
     }
-}
-
-/// A copy for a parser that blocks. A simulation has no thread that could wait, so it gets all chunks first.
-async fn reader(work: Sink, chunks: CopyStream) -> Result<Box<dyn Read + Send>, Status> {
-    let mut chunks = chunks.map_ok(|chunk| chunk.data);
-    if work != Sink::Thread {
-        return Ok(Box::new(ChunkReader::new(chunks.try_collect::<Vec<_>>().await?.into_iter().map(Ok))));
-    }
-    let runtime = Handle::current();
-    let broken = |status: Status| io::Error::new(io::ErrorKind::BrokenPipe, status.message());
-    Ok(Box::new(ChunkReader::new(std::iter::from_fn(move || {
-        Some(runtime.block_on(chunks.next())?.map_err(broken))
-    }))))
 }

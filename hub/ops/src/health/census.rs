@@ -34,6 +34,8 @@ pub struct Census {
     pub short_of_trusted: u64,
     /// Confined ones that untrusted peers still have.
     pub confining: u64,
+    /// Those whose older private messages are not encrypted yet.
+    pub unencrypted: Sample,
     /// That take no messages, because their peers are at their disk limits.
     pub out_of_room: u64,
     /// Bytes of those that no anchor holds.

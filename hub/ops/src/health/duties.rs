@@ -186,6 +186,9 @@ impl Health {
                 let wanted = copies.of(state, forum);
                 census.short_of_trusted += u64::from(wanted < liveness::wanted(forum, replicas));
                 census.confining += u64::from(state.is_confined(forum) && state.is_exposed(forum));
+                if state.needs_encryption(forum) {
+                    census.unencrypted.add(forum.id);
+                }
                 (forum.id, census.count(forum, &live, wanted, |peer| cursor(peer).is_some()))
             };
             state.forums_after(after).take(PORTION).map(look).collect()

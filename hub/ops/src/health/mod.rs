@@ -11,6 +11,7 @@ mod census;
 mod clock;
 mod damage;
 mod duties;
+mod encryption;
 mod files;
 mod gauges;
 mod grpc;

@@ -79,6 +79,7 @@ impl Health {
             self.log.read(|state| clock::add_to(&mut report, state, clocks));
         }
         self.damage.lock().add_to(&mut report);
+        report.notes.extend(self.encryption_progress().iter().map(|left| format!("encryption: {left}")));
         self.add_archive(&mut report);
         self.add_backups(&mut report);
         self.add_refused(&mut report);

@@ -106,6 +106,10 @@ export const overviewScreen = {
     byId('problems-card').hidden = !problems.length;
     redraw(byId('problems'), problems, () => problems.map((problem) => h('li', {}, ...sentence(problem))));
 
+    const steps = (overview.encryption ?? []).map((step) => withNames(step, summary.peers));
+    byId('encryption-card').hidden = !steps.length;
+    redraw(byId('encryption'), steps, () => steps.map((step) => h('li', {}, ...sentence(step))));
+
     setText('figures', [count(overview.sites, 'site'), count(summary.forums, 'forum'), count(overview.volunteers, 'volunteer')].join(' · '));
     redraw(byId('events'), events, () => (events.length ? events.map(drawEvent) : [h('li', { className: 'dim' }, 'Nothing has happened yet.')]));
   },

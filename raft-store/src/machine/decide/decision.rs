@@ -30,7 +30,7 @@ impl Decision {
     }
 }
 
-pub(super) type Decided = Result<Decision, v1::Rejection>;
+pub(in super::super) type Decided = Result<Decision, v1::Rejection>;
 
 pub(super) fn known_forum(state: &HubState, id: ForumId) -> Result<&Forum, v1::Rejection> {
     state.forum(id).ok_or_else(|| rejection(RejectionCode::UnknownForum, id.get().into(), 0))

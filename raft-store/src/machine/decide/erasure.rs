@@ -67,6 +67,18 @@ fn redact(
         .collect())
 }
 
+/// Redacts records between two scrubs. The scrub's position moves, because digests of copies cannot be compared before it.
+pub(super) fn redact_early(state: &HubState, records: &[v1::Redaction]) -> Decided {
+    let scrub = state.scrub().filter(|_| records.len() <= redaction::REDACTIONS_MAX);
+    let scrub = scrub.ok_or_else(|| rejection(RejectionCode::Malformed, 0, 0))?;
+
+    let mut changes = vec![stored(v1::Scrub { through_record: state.newest(), ..scrub.clone() })];
+    for record in records.iter().filter_map(|record| redaction::redact(state, record)) {
+        changes.push(Change::Erasure(ErasureChange::Redacted(record)));
+    }
+    Ok(Decision::done(changes))
+}
+
 fn confirm(mut scrub: v1::Scrub, v1::ConfirmScrub { hub_id, as_of_ms }: v1::ConfirmScrub) -> Change {
     let before = scrub.hubs.extract_if(.., |hub| hub.hub_id == hub_id).map(|hub| hub.as_of_ms).max();
     scrub.hubs.insert(0, v1::ScrubbedHub { hub_id, as_of_ms: as_of_ms.max(before.unwrap_or(0)) });

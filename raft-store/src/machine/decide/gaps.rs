@@ -89,7 +89,7 @@ pub(super) fn repair_messages(state: &HubState, command: RepairMessages) -> Deci
 }
 
 /// What is known of these messages.
-fn fingerprints(known: &KnownMessages, ids: BTreeSet<u32>) -> BTreeMap<u32, Fingerprint> {
+pub(super) fn fingerprints(known: &KnownMessages, ids: BTreeSet<u32>) -> BTreeMap<u32, Fingerprint> {
     let (Some(first), Some(last)) = (ids.first(), ids.last()) else { return BTreeMap::new() };
     let wanted = known.with_ids(*first..=*last).filter(|message| ids.contains(&message.id));
     wanted.map(|message| (message.id, *message)).collect()

@@ -119,7 +119,7 @@ pub(super) fn is_changed_since(state: &HubState, forum: &Forum, record: u64) -> 
 }
 
 /// What people write goes first: rows of old wait while the log is above its budget, which it is while copies do not keep up.
-fn check_log(state: &HubState) -> Result<(), v1::Rejection> {
+pub(super) fn check_log(state: &HubState) -> Result<(), v1::Rejection> {
     let (records, bytes) = (state.bounds.records_max, state.bounds.records_bytes_max);
     if state.tasks.log_len() as u64 > records {
         return Err(full(records));

@@ -13,6 +13,7 @@ mod conversations;
 mod decision;
 mod drafts;
 mod erasure;
+pub(super) mod extension;
 mod forums;
 mod gaps;
 mod import;
@@ -23,6 +24,7 @@ mod peers;
 mod replica_set;
 mod replicas;
 mod revisions;
+mod rewriting;
 mod session;
 mod settings;
 mod sites;
@@ -37,7 +39,8 @@ use loop_proto::{
     v1::{self, fact::Kind as FactKind},
 };
 
-use self::decision::{Decided, check_room};
+pub(super) use self::decision::Decided;
+use self::decision::check_room;
 use self::{
     forums::move_primary,
     invitations::{cut_over, seed_replica as seed},

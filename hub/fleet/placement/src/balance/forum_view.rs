@@ -32,6 +32,8 @@ pub(super) struct ForumView {
     pub is_private: bool,
     /// Only trusted peers may get it.
     pub is_confined: bool,
+    /// Its confinement has ended, but untrusted peers get no new copy until its private rows are encrypted.
+    pub is_withheld: bool,
     pub rate: ForumRate,
     pub hot: bool,
     pub resting: bool,
@@ -125,6 +127,7 @@ pub(super) fn forum_view(
         wanted: wanted.of(state, forum),
         is_private: forum.is_private(),
         is_confined: state.is_confined(forum) && !breakage::is_on(Breakage::ConfinementIgnored),
+        is_withheld: state.is_withheld_until_encrypted(forum),
         rate: load.forums.get(&forum.id).copied().unwrap_or_default(),
         hot: load.hot.contains(&forum.id),
         resting: load.resting.contains(&forum.id),

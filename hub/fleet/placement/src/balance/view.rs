@@ -267,9 +267,10 @@ impl<'a> View<'a> {
         forum.is_private && !forum.is_confined && self.is_barred(peer)
     }
 
-    /// Whether a forum is confined, and this peer may not hold it.
+    /// Whether this peer may not hold a forum, because that is confined or still has plaintext from its confinement.
     pub fn is_forbidden(&self, forum: &ForumView, peer: usize) -> bool {
-        forum.is_confined && !self.state.is_trusted(self.peers[peer].id)
+        let needs_trust = forum.is_confined || forum.is_withheld && !forum.holds(peer);
+        needs_trust && !self.state.is_trusted(self.peers[peer].id)
     }
 
     /// Whether an operator has put the forum on this peer.

@@ -1,0 +1,215 @@
+//! Decides when which forum is rewritten, and notes in the log which forums and which volunteers are done.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+use loop_proto::{
+    ids::{ForumId, PeerId},
+    v1::{self, extension::Command},
+};
+use loop_raft_store::machine::{
+    HubState,
+    command::REWRITTEN_MAX,
+    redaction::{self, REDACTIONS_MAX},
+};
+use tokio::time::{Instant, sleep};
+
+use super::{
+    context::{PassContext, Unfinished},
+    forum, users,
+};
+use crate::{agreement::fresh, health::WALK_PAUSE_FACTOR};
+
+const CHECK_INTERVAL: Duration = Duration::from_secs(2);
+/// Each attempt has peers send whole copies, so the wait doubles after each failure.
+const RETRY_MIN: Duration = Duration::from_secs(2);
+const RETRY_MAX: Duration = Duration::from_secs(3600);
+/// A forum that has just been confined usually leaves the volunteers within this time, and then need not be encrypted.
+const MOVES_WITHIN: Duration = Duration::from_secs(60);
+/// Releasing forums takes a walk through the whole log, so those of this long are released together.
+const RELEASE_EVERY: Duration = Duration::from_secs(10);
+
+/// A failed attempt.
+struct Failure {
+    at: Instant,
+    wait: Duration,
+    /// The peers that were connected. If another one comes, the wait is cut short.
+    sources: Vec<PeerId>,
+}
+
+/// What a leader remembers between two rounds. Each map has at most one entry for each forum.
+#[derive(Default)]
+struct Pass {
+    /// `None` stands for the table of users.
+    failures: BTreeMap<Option<ForumId>, Failure>,
+    confined_since: BTreeMap<ForumId, Instant>,
+    /// Whether the last round has left a forum unfinished.
+    has_unfinished: bool,
+}
+
+/// Runs for as long as the hub does.
+pub(crate) async fn run(cx: PassContext) {
+    let mut pass = Pass::default();
+    loop {
+        cx.log.next_tick(CHECK_INTERVAL).await;
+        let has_work = cx.health.forums_to_encrypt() > 0 || cx.log.read(HubState::has_old_plaintext);
+        if !has_work || !cx.raft.is_leader() {
+            pass = Pass::default();
+        } else if let Err(why) = pass.round(&cx).await {
+            tracing::info!(%why, "the encryption of old messages was interrupted, and goes on later");
+        }
+    }
+}
+
+impl Pass {
+    async fn round(&mut self, cx: &PassContext) -> Result<(), Unfinished> {
+        fresh(&cx.log).await?;
+        if cx.log.read(|state| state.old_plaintext().has_old_users) {
+            let sources = cx.connected(cx.log.read(users::holders));
+            if self.is_due(None, &sources)
+                && let Err(why) = users::rewrite(cx, &sources).await
+            {
+                tracing::info!(%why, "the table of users keeps imported IP addresses for now");
+                self.note_failure(None, sources);
+            }
+        }
+
+        let state = cx.log.read(HubState::holders_only);
+        let list = move || {
+            let begun = Instant::now();
+            let left = state.forums().filter(|forum| state.needs_encryption(forum));
+            let left: BTreeSet<ForumId> = left.map(|forum| forum.id).collect();
+            (left, begun.elapsed())
+        };
+        let (left, busy) = cx.work.run(list).await?;
+        self.failures.retain(|id, _| id.is_none_or(|id| left.contains(&id)));
+        self.confined_since.retain(|id, _| left.contains(id));
+
+        if !left.is_empty() {
+            self.rewrite_all(cx, &left).await?;
+        } else if self.has_unfinished {
+            // That forum was closed or confined instead, so its plaintext is in the free pages of its former peers.
+            ask_for_another_scrub(cx).await?;
+            self.has_unfinished = false;
+        } else {
+            note_scrubbed(cx).await?;
+        }
+        sleep(busy * WALK_PAUSE_FACTOR).await;
+        Ok(())
+    }
+
+    async fn rewrite_all(&mut self, cx: &PassContext, forums: &BTreeSet<ForumId>) -> Result<(), Unfinished> {
+        self.has_unfinished = true;
+        let mut unfinished = forums.len();
+        let mut slow = BTreeSet::new();
+        let mut rewritten = Vec::new();
+        let mut released_at = Instant::now();
+        for &id in forums {
+            if !cx.raft.is_leader() {
+                return Ok(());
+            }
+            tokio::task::coop::consume_budget().await;
+            let Some(sources) = self.sources_if_due(cx, id) else { continue };
+            match forum::rewrite(cx, id, &sources, &mut slow).await {
+                Ok(done) => {
+                    rewritten.push(done);
+                    unfinished -= 1;
+                }
+                Err(why) => {
+                    tracing::info!(forum = %id, %why, "a forum keeps unencrypted messages for now");
+                    self.note_failure(Some(id), sources);
+                }
+            }
+            if released_at.elapsed() >= RELEASE_EVERY {
+                release(cx, std::mem::take(&mut rewritten)).await?;
+                released_at = Instant::now();
+            }
+        }
+        release(cx, rewritten).await?;
+        self.has_unfinished = unfinished > 0;
+        Ok(())
+    }
+
+    /// Returns a forum's connected copies, if it is to be tried now.
+    fn sources_if_due(&mut self, cx: &PassContext, id: ForumId) -> Option<Vec<PeerId>> {
+        let is_confined = cx.read(id, HubState::is_confined).ok()?;
+        if is_confined && self.confined_since.entry(id).or_insert_with(Instant::now).elapsed() < MOVES_WITHIN
+        {
+            return None;
+        }
+        let sources = cx.connected(cx.read(id, |_, forum| forum.serving().collect()).ok()?);
+        self.is_due(Some(id), &sources).then_some(sources)
+    }
+
+    fn is_due(&self, id: Option<ForumId>, sources: &[PeerId]) -> bool {
+        let may_succeed = |last: &Failure| {
+            last.at.elapsed() >= last.wait || sources.iter().any(|peer| !last.sources.contains(peer))
+        };
+        !sources.is_empty() && self.failures.get(&id).is_none_or(may_succeed)
+    }
+
+    fn note_failure(&mut self, id: Option<ForumId>, sources: Vec<PeerId>) {
+        // A peer that has just returned may not have caught up yet, so it gets some quick attempts.
+        let last = self.failures.get(&id).filter(|last| last.sources == sources);
+        let wait = last.map_or(RETRY_MIN, |last| RETRY_MAX.min(last.wait * 2));
+        self.failures.insert(id, Failure { at: Instant::now(), wait, sources });
+    }
+}
+
+/// Notes that these forums are done, after which volunteers may get them.
+async fn release(cx: &PassContext, forums: Vec<v1::ForumEncrypted>) -> Result<(), Unfinished> {
+    let is_withheld = |id: &ForumId| cx.read(*id, HubState::is_withheld_until_encrypted).unwrap_or(true);
+    let ids = forums.iter().filter_map(|done| ForumId::new(done.forum_id));
+    let withheld: BTreeSet<u32> = ids.filter(is_withheld).map(ForumId::get).collect();
+
+    // A peer can ask for all retained records of a forum that it serves. So their plaintext cannot wait for the next scrub.
+    if !withheld.is_empty() {
+        fresh(&cx.log).await?;
+        let (state, _) = cx.log.state().copy();
+        let mut plan = cx.work.run(move || redaction::plan(&state, state.newest())).await?;
+        plan.retain(|record| withheld.contains(&record.forum_id));
+        for records in plan.rchunks(REDACTIONS_MAX) {
+            cx.propose(Command::Redact(v1::RedactRecords {
+                records: records.to_vec(),
+                ..Default::default()
+            }))
+            .await?;
+        }
+    }
+
+    for done in forums {
+        cx.propose(Command::ForumEncrypted(done)).await?;
+    }
+    Ok(())
+}
+
+/// Repeats the last step for the users, after which only a new scrub counts. It does nothing if no volunteer is waited for.
+async fn ask_for_another_scrub(cx: &PassContext) -> Result<(), Unfinished> {
+    let left = cx.log.read(|state| state.old_plaintext().clone());
+    if !left.has_old_users && !left.peers.is_empty() {
+        cx.propose(Command::RewriteUsers(v1::RewriteUsers { users: Vec::new(), last: true })).await?;
+    }
+    Ok(())
+}
+
+/// Notes which volunteers have scrubbed their files. Call it only while no forum is left, because forums move between peers.
+async fn note_scrubbed(cx: &PassContext) -> Result<(), Unfinished> {
+    let left = cx.log.read(|state| state.old_plaintext().clone());
+    let is_done = |peer: &PeerId| {
+        let is_gone = cx.log.read(|state| state.peer(*peer).is_none() || state.is_removed(*peer));
+        let status = cx.mesh.presence.find(*peer).and_then(|at| at.status());
+        is_gone
+            || status.is_some_and(|status| {
+                status.scrubbed_as_of_ms >= left.rewritten_at_ms && !status.has_leftovers
+            })
+    };
+    let peer_ids: Vec<u32> =
+        left.peers.iter().copied().filter(is_done).take(REWRITTEN_MAX).map(PeerId::get).collect();
+    if !peer_ids.is_empty() {
+        let scrubbed = v1::PeersScrubbed { peer_ids, rewritten_at_ms: left.rewritten_at_ms };
+        cx.propose(Command::PeersScrubbed(scrubbed)).await?;
+    }
+    Ok(())
+}

@@ -1,0 +1,16 @@
+//! Dispatches the commands of `extension.proto`.
+
+use loop_proto::v1::extension::Command;
+
+use super::{super::state::HubState, backup, decision::Decided, erasure, rewriting};
+
+pub(in super::super) fn decide(state: &HubState, command: Command) -> Decided {
+    match command {
+        Command::RewriteMessages(command) => rewriting::rewrite_messages(state, command),
+        Command::RewriteUsers(command) => rewriting::rewrite_users(state, command),
+        Command::Redact(command) => erasure::redact_early(state, &command.records),
+        Command::ForumEncrypted(command) => rewriting::forum_encrypted(state, command),
+        Command::PeersScrubbed(command) => rewriting::peers_scrubbed(state, &command),
+        Command::AdoptMessageKey(key) => backup::adopt_message_key(state, &key),
+    }
+}

@@ -1,0 +1,34 @@
+//! Which volunteers may still have, in their files, the old form of rows that the leader has encrypted or anonymized.
+//!
+//! A replaced row stays in a database's free pages until the next scrub. Volunteers are rarely all connected at once, so the state
+//! remembers who has not reported that scrub yet.
+
+use std::collections::BTreeSet;
+
+use loop_proto::ids::PeerId;
+
+use super::state::HubState;
+
+/// What is left to do, apart from the forums that [need encryption](HubState::needs_encryption).
+#[doc(hidden)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct OldPlaintext {
+    /// Whether users from before the upgrade may still have imported IP addresses.
+    pub has_old_users: bool,
+    /// A scrub that begins at this time or later removes all rows that were replaced so far.
+    pub rewritten_at_ms: u64,
+    /// The volunteers that have not finished such a scrub.
+    pub peers: BTreeSet<PeerId>,
+}
+
+#[doc(hidden)]
+impl HubState {
+    pub const fn old_plaintext(&self) -> &OldPlaintext {
+        &self.old_plaintext
+    }
+
+    /// Returns whether the leader waits for a volunteer to be rid of old rows. That is so from the moment of the upgrade.
+    pub fn has_old_plaintext(&self) -> bool {
+        self.old_plaintext.has_old_users || !self.old_plaintext.peers.is_empty()
+    }
+}
