@@ -95,13 +95,44 @@ pub struct DraftRows<'a> {
 
 /// Drafts the call. The result lacks only its task.
 pub fn draft(call: &Call, writer: &Writer, rows: &DraftRows<'_>) -> Result<v1::DraftTask, Fallback> {
+    draft_in(call, RecordingView::new(writer, rows))
+}
+
+/// Drafts a post that no peer may execute. So it also drafts a refusal, and does without the row of a typing notice.
+///
+/// `forum` takes the place of the window's row. If it `lacks_older_names`, only the window decides the mark behind the author's name.
+#[doc(hidden)]
+pub fn draft_private(
+    call: &Call,
+    writer: &Writer,
+    rows: &DraftRows<'_>,
+    forum: &v1::ForumStored,
+    lacks_older_names: bool,
+) -> Result<v1::DraftTask, Fallback> {
+    let message = |id| (rows.message)(id).or_else(|_| Ok(assumed_notice(call, writer)));
+    let rows = DraftRows { window: rows.window, as_of: rows.as_of, message: &message };
+    let view = RecordingView::new(writer, &rows);
+    draft_in(call, RecordingView { forum: Some(forum), drafts_refusals: true, lacks_older_names, ..view })
+}
+
+/// Stands in for the notice that a post continues. The log knows that it is the writer's, so only its location is a guess.
+fn assumed_notice(call: &Call, writer: &Writer) -> Option<Arc<Row>> {
+    let session = match writer {
+        Writer::Known(session) => Session::of(Some(session)),
+        Writer::Robot | Writer::New { .. } => Session::default(),
+    };
+    let mut notice = shout::Draft::of(call, session).row(call.open_message?, None);
+    notice.set_status(v1::MessageStatus::Typing);
+    Some(Row::new(notice))
+}
+
+fn draft_in(call: &Call, view: RecordingView<'_>) -> Result<v1::DraftTask, Fallback> {
     if call.request.rules != Rules::Complete {
         return Err(Fallback::Off);
     }
-    let view = RecordingView::new(writer, rows);
     let Executed { mut facts, session, receipt } = view.execute(call, 1, 0)?;
     let is_refused = receipt.status != 200 || call.endpoint == Endpoint::Shout && receipt.sid_json.is_none();
-    if is_refused {
+    if is_refused && !view.drafts_refusals {
         return Err(Fallback::Refused);
     }
     let mut fact = facts.pop();
@@ -141,6 +172,9 @@ fn stored(mut executed: Executed) -> Result<v1::MessageStored, Fallback> {
 struct RecordingView<'a> {
     writer: &'a Writer,
     rows: &'a DraftRows<'a>,
+    forum: Option<&'a v1::ForumStored>,
+    drafts_refusals: bool,
+    lacks_older_names: bool,
     /// How many more authors than the rows show are assumed to precede the writer.
     later: Cell<usize>,
     message_read: Cell<u32>,
@@ -150,8 +184,17 @@ struct RecordingView<'a> {
 
 impl<'a> RecordingView<'a> {
     fn new(writer: &'a Writer, rows: &'a DraftRows<'a>) -> Self {
-        let (later, message_read, name, unknown_name) = Default::default();
-        Self { writer, rows, later, message_read, name, unknown_name }
+        Self {
+            writer,
+            rows,
+            forum: rows.window.forum(),
+            drafts_refusals: false,
+            lacks_older_names: false,
+            later: Cell::default(),
+            message_read: Cell::default(),
+            name: OnceCell::new(),
+            unknown_name: OnceCell::new(),
+        }
     }
 
     /// A new user stands in with an id that repeats `digit`.
@@ -236,7 +279,7 @@ impl WriteView for RecordingView<'_> {
     type Error = Fallback;
 
     fn forum(&self) -> Option<&v1::ForumStored> {
-        self.rows.window.forum()
+        self.forum
     }
 
     fn is_subscriber(&self, user: u32) -> bool {
@@ -254,7 +297,7 @@ impl WriteView for RecordingView<'_> {
 
     /// Only the writer's rank matters, so this lists as many strangers as precede the writer. No user has the id 0.
     fn authors_named(&self, name: &str) -> Result<Vec<Option<u32>>, Fallback> {
-        if self.name.get().is_none() && !self.rows.window.knows_name(name) {
+        if self.name.get().is_none() && !self.lacks_older_names && !self.rows.window.knows_name(name) {
             self.unknown_name.get_or_init(|| name.to_owned());
             return Err(Fallback::NoNames);
         }

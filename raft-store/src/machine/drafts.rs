@@ -38,15 +38,28 @@ impl HubState {
         if task.named_message.is_some_and(|named| u64::from(named.get()) >= self.next_message) {
             return Err(Fallback::NoRow);
         }
+        Ok(self.basis_of(&task))
+    }
+
+    /// The basis for a draft of a private post, or why that has to wait.
+    #[doc(hidden)]
+    pub fn private_draft_basis(&self, task: &v1::AppendTask) -> Result<DraftBasis, Fallback> {
+        // The log rejects it with the proper reason.
+        let task = AppendTask::try_from(task.clone()).map_err(|_| Fallback::Off)?;
+        self.takes_private_draft(self.forum(task.forum).ok_or(Fallback::NoRow)?)?;
+        Ok(self.basis_of(&task))
+    }
+
+    fn basis_of(&self, task: &AppendTask) -> DraftBasis {
         let next_user = u32::try_from(self.next_user).unwrap_or(u32::MAX);
         let (writer, user) = match task.session.as_ref().map(|id| self.live_session(id)) {
             None => (Writer::Robot, None),
             Some(Some(session)) => (Writer::Known(Arc::clone(session)), Some(session.user_id)),
             Some(None) => (Writer::New { user_digits: digits(next_user) }, Some(next_user)),
         };
-        let (creates, open_message) = self.target_of(&task, user);
+        let (creates, open_message) = self.target_of(task, user);
         let message_id = MessageId::new(u32::MAX).filter(|_| creates);
-        Ok(DraftBasis { writer, given: Given { message_id, open_message } })
+        DraftBasis { writer, given: Given { message_id, open_message } }
     }
 
     /// Whether a task of this user creates a message, and which unfinished one it goes on with.
@@ -78,6 +91,11 @@ impl HubState {
             return Err(Fallback::OpenTasks);
         }
         Ok(())
+    }
+
+    /// The same for a private post. It has no other way into the log, so it only needs a peer that will store it.
+    pub(super) fn takes_private_draft(&self, forum: &Forum) -> Result<(), Fallback> {
+        if self.is_removed(forum.primary) { Err(Fallback::Copies) } else { Ok(()) }
     }
 
     /// Whether a record is the task of a drafted write, whose facts follow it at once.

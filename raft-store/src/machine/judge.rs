@@ -106,6 +106,13 @@ fn known_of(state: &HubState, forum: ForumId, id: MessageId, task: &TaskBody) ->
     }
 }
 
+/// Returns whether a task continues, hides or deletes this message.
+pub(super) fn is_about(record: &Record, message: MessageId) -> bool {
+    let Some(task) = record.task() else { return false };
+    let own = task.open_message.or(task.message_id);
+    own.or_else(|| going(&call_of(record, task)?)) == Some(message)
+}
+
 fn call_of(record: &Record, task: &TaskBody) -> Option<Call> {
     let given = Given { message_id: task.message_id, open_message: task.open_message };
     let request = v1::ClientRequest::decode(task.request.clone()).ok()?;

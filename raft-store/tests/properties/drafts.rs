@@ -1,11 +1,14 @@
 //! A drafted write leaves exactly what the same write would have left as a task that an honest peer answers.
 //!
 //! The hubs draft from lagging states and tiny windows. The peer has every row, and shares no index with them.
+//! A private post is drafted or rejected, and the task log never has its text.
 
 use std::{cell::Cell, collections::BTreeMap, convert::Infallible, sync::Arc};
 
+use bytes::Bytes;
 use loop_atomjump::{
-    Call, DraftRows, Fallback, ForumWindow, Given, Row, Rows, Session, WriteView, draft, execute,
+    Call, DraftRows, Fallback, ForumWindow, Given, Row, Rows, Session, WriteView, draft, draft_private,
+    execute,
 };
 use loop_proto::{
     ids::{ForumId, HubTime, TaskId},
@@ -22,7 +25,7 @@ const NAMES: [&str; 5] = ["Ann", "ANN", "%D0%90nn", "Bob", ""];
 const TEXTS: [&str; 4] = ["hello", "111 222 1111", "pay 5 dollars at example.org", "%20"];
 const WINDOW_MESSAGES: usize = 4;
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 struct Write {
     /// 0: a robot.
     session: u8,
@@ -107,12 +110,16 @@ impl Peer {
     }
 
     fn answer(&self, state: &HubState, record: &Record) -> Body {
+        Body::AnswerTask(self.execute(state, record, &record.task().unwrap().request))
+    }
+
+    fn execute(&self, state: &HubState, record: &Record, request: &Bytes) -> v1::AnswerTask {
         let task = record.task().unwrap();
         let given = Given { message_id: task.message_id, open_message: task.open_message };
-        let request = v1::ClientRequest::decode(task.request.clone()).unwrap();
+        let request = v1::ClientRequest::decode(request.clone()).unwrap();
         let call = Call::read(&request, record.forum, given, record.at).unwrap();
         let Ok(executed) = execute(&call, Session::of(task.session.as_deref()), self);
-        Body::AnswerTask(v1::AnswerTask {
+        v1::AnswerTask {
             task_id: record.id.get(),
             forum_id: FORUM,
             peer_id: 1,
@@ -121,7 +128,7 @@ impl Peer {
             facts: v1::Facts { facts: executed.facts }.encode_to_vec().into(),
             session: executed.session,
             repeats: Vec::new(),
-        })
+        }
     }
 
     /// A window of the newest two visible messages, with the names in the others.
@@ -222,14 +229,18 @@ impl Hub {
             named_message: if write.is_deletion { 0 } else { named },
             uploads: Vec::new(),
         };
-        let drafted = self.state.draft_basis(&task).and_then(|basis| {
+        let is_private = is_whisper(&task.request);
+        let basis =
+            if is_private { self.state.private_draft_basis(&task) } else { self.state.draft_basis(&task) };
+        let drafted = basis.and_then(|basis| {
             let call = Call::read(&request, Some(forum()), basis.given, HubTime(0)).unwrap();
             let message = |id| self.window.message(id, false).flatten().map(Some).ok_or(Fallback::NoRow);
-            draft(
-                &call,
-                &basis.writer,
-                &DraftRows { window: &self.window, as_of: self.state.newest(), message: &message },
-            )
+            let rows = DraftRows { window: &self.window, as_of: self.state.newest(), message: &message };
+            if is_private {
+                draft_private(&call, &basis.writer, &rows, self.window.forum().unwrap(), false)
+            } else {
+                draft(&call, &basis.writer, &rows)
+            }
         });
         match drafted {
             Ok(drafted) => Body::DraftTask(Box::new(v1::DraftTask { task: Some(task), ..drafted })),
@@ -279,6 +290,7 @@ impl Group {
             apply_command(&mut self.state, v1::Command { request_id, at_ms: self.now_ms, body: Some(body) });
         for event in applied.events {
             if let Event::RecordAppended(record) = event {
+                assert!(!is_whisper(&record.encoded), "{record:?} has a private request");
                 facts_of(&record).into_iter().for_each(|fact| self.peer.apply(fact.kind.unwrap()));
             }
         }
@@ -296,19 +308,34 @@ impl Group {
     fn commit(&mut self, body: Body) -> bool {
         self.now_ms += 400;
         let before = self.clone();
-        let Kind::TaskAppended(appended) = self.apply(body.clone()) else {
-            panic!("there is room for every task")
+        let request = match &body {
+            Body::DraftTask(drafted) => drafted.task.clone().unwrap().request,
+            Body::AppendTask(task) => task.request.clone(),
+            _ => unreachable!(),
         };
+        let is_private = is_whisper(&request);
+        let appended = match self.apply(body.clone()) {
+            Kind::TaskAppended(appended) => appended,
+            Kind::Rejection(no) if is_private && no.code() == v1::RejectionCode::BadReplicas => return false,
+            other => panic!("there is room for every task: {other:?}"),
+        };
+        assert!(!is_private || appended.receipt.is_some(), "a private post is an open task");
         let (Body::DraftTask(drafted), Some(receipt)) = (body, appended.receipt) else { return false };
 
         let task = self.state.record(TaskId::new(appended.task_id).unwrap()).unwrap();
-        let Body::AnswerTask(executed) = before.peer.answer(&self.state, task) else { unreachable!() };
+        let executed = before.peer.execute(&self.state, task, &request);
         let facts = self.state.records_after(appended.task_id).next().unwrap().facts().unwrap();
-        assert_eq!(v1::Facts::decode(facts.facts.clone()), v1::Facts::decode(executed.facts));
+        // A private post does without the row of its notice, and then has its own location.
+        let may_move = is_private && task.task().unwrap().open_message.is_some();
+        let rows = |facts: &Bytes| match v1::Facts::decode(facts.clone()).unwrap().facts.pop()?.kind? {
+            FactKind::MessageStored(row) if may_move => Some(FactKind::MessageStored(without_location(row))),
+            other => Some(other),
+        };
+        assert_eq!(rows(&facts.facts), rows(&executed.facts));
         assert_eq!((Some(&receipt), facts.receipt.as_deref()), (executed.receipt.as_ref(), Some(&receipt)));
 
         // The same write by the other path, where that needs no other task answered first.
-        if before.state.open_tasks().len() == 0 {
+        if !is_private && before.state.open_tasks().len() == 0 {
             let (mut twin, session) = (before, drafted.task.as_ref().unwrap().session_id.clone());
             twin.apply(Body::AppendTask(drafted.task.unwrap()));
             twin.answer_all();
@@ -336,6 +363,14 @@ impl Group {
 
 fn forum() -> ForumId {
     ForumId::new(FORUM).unwrap()
+}
+
+fn is_whisper(encoded: &[u8]) -> bool {
+    String::from_utf8_lossy(encoded).contains("whisper_to=")
+}
+
+fn without_location(row: v1::MessageStored) -> v1::MessageStored {
+    v1::MessageStored { latitude: String::new(), peano1: 0, peano2: 0, peano1inv: 0, peano2inv: 0, ..row }
 }
 
 fn facts_of(record: &Record) -> Vec<v1::Fact> {
@@ -401,4 +436,39 @@ fn drafted_writes_equal_the_answers_of_an_honest_peer() {
     let (taken, conflicts) = totals.get();
     println!("{taken} drafts were taken, and {conflicts} met a conflict");
     assert!(taken > conflicts / 4 && conflicts > taken / 20, "the histories must have plenty of both");
+}
+
+#[test]
+fn a_private_post_passes_an_open_task_and_voids_its_result_only_if_that_is_about_the_same_message() {
+    let receive =
+        |group: &Group, write| Hub { state: group.state.clone(), window: group.peer.window() }.receive(write);
+    let post = Write { session: 1, ..Write::default() };
+    let notice = Write { is_typing: true, ..post };
+    for (open, stands) in [
+        (post, true),
+        (Write { named: Some(1), ..notice }, false),
+        (Write { named: Some(1), is_deletion: true, ..post }, false),
+    ] {
+        let mut group = Group::new();
+        assert!(group.commit(receive(&group, notice)));
+        let private = receive(&group, Write { named: Some(1), whispers: true, ..post });
+        let Body::DraftTask(open) = receive(&group, open) else { panic!("nothing prevents a draft") };
+        group.commit(Body::AppendTask(open.task.unwrap()));
+        let answer = group.peer.answer(&group.state, group.state.open_tasks().next().unwrap());
+
+        assert!(group.commit(private));
+        assert_eq!(matches!(group.apply(answer), Kind::TaskAnswered(_)), stands);
+        group.answer_all();
+    }
+}
+
+#[test]
+fn a_private_post_that_is_too_large_to_execute_is_no_open_task_either() {
+    let form = format!("whisper_to=:7&message=psst&reply_name={}", "x".repeat(70_000));
+    let request =
+        v1::ClientRequest { endpoint: Endpoint::Shout.into(), form: form.into(), ..Default::default() };
+    let task =
+        v1::AppendTask { forum_id: FORUM, request: request.encode_to_vec().into(), ..Default::default() };
+    let outcome = Group::new().apply(Body::AppendTask(task));
+    assert!(matches!(outcome, Kind::Rejection(no) if no.code() == v1::RejectionCode::BadReplicas));
 }

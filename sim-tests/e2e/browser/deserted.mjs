@@ -1,5 +1,6 @@
 // All peers are away, and the hubs have restarted. The widget loads, says why it is empty, keeps what Ann writes, and goes on by itself.
 // Ben's page of a forum with a password asks for it once the peers are back.
+// The owner's message there is private, so the hub refuses it, and the page sends it again.
 import assert from 'node:assert/strict';
 import { hubs, please } from './people.mjs';
 
@@ -32,8 +33,18 @@ export default async (person, { forum, email }) => {
   assert.deepEqual(await waiting.locator('.words').allTextContents(), ['at night']);
   await ben.page.goto(ben.address(2));
   await ben.place.locator('#connection[data-state=deserted]').waitFor();
+  await owner.page.goto(owner.address(1));
+  await owner.place.locator('#connection[data-state=deserted]').waitFor();
+  const posted = owner.page.waitForResponse((answer) => answer.request().method() === 'POST' && answer.url().includes('/api/v1/messages'));
+  await owner.say('for members');
+  assert.equal((await posted).status(), 503);
+  const unsent = owner.place.locator('#waiting > li');
+  assert.deepEqual(await unsent.locator('.words').allTextContents(), ['for members']);
 
   await please('start all peers');
+  await owner.sees('for members');
+  await unsent.waitFor({ state: 'detached' });
+  assert.equal(await owner.item('for members').count(), 1);
   await ben.place.locator('#forumpass').waitFor();
   await ann.sees('before');
   await ann.sees('at night');

@@ -257,6 +257,10 @@ def main() -> None:
         TABLE.write_text("{\n" + ",\n".join(rows) + "\n}\n")
         return
     recorded = json.loads(TABLE.read_text())
+    # Releases up to 0.3.0 log what has been typed so far. No peer uses that, and the message may yet become private.
+    for form in (write.get("form", {}) for write in recorded.values()):
+        if form.get("typing") == "on":
+            form["message"] = "."
     require(found.keys() == recorded.keys(), "the table has other cases than the stories")
     changed = [name for name in found if meaning(found[name]) != meaning(recorded[name])]
     require(not changed, "".join(f"\n{name}\n  recorded {recorded[name]}\n  found    {found[name]}" for name in changed))

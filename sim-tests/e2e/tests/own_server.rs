@@ -381,6 +381,12 @@ async fn plugins_see_private_messages_only_if_trusted(
     .await;
     let refused = ask_script().await?;
     assert!(refused.status == 503 && refused.body.contains("private"), "{refused:?}");
+    // Nobody has written at this desk, so its forum does not exist yet.
+    let owner = Person::with_account(&system.hub(0), "Olga", 2).await?;
+    let desk = owner.act("", "", json!({"create": {"name": "Help", "desk": true}})).await?;
+    let at_desk = format!("{}/help", desk["sites"][0]["id"].as_str().context("no site")?);
+    let refused = ann.get("plugins/help/say.php", &[("passcode", &at_desk)]).await?;
+    assert!(refused.status == 503 && refused.body.contains("private"), "{refused:?}");
 
     let confined = unique("ajps_confined_");
     done(system, 0, &format!("confine allow {NAME}")).await?;

@@ -1,4 +1,4 @@
-//! Proposes a write: with its drafted answer if this hub can make one, else as a task for the forum's primary.
+//! Proposes a write that peers may see: with its drafted answer if this hub can make one, else as a task for the forum's primary.
 
 use std::time::Duration;
 
@@ -16,13 +16,17 @@ use super::parts::Calls;
 use crate::windows::{LOADED_MESSAGES, Need};
 
 /// Longest wait for what a draft lacks, besides round trips between hubs. A task would wait for the same peers.
-const WAIT_MAX: Duration = Duration::from_secs(1);
+pub(super) const WAIT_MAX: Duration = Duration::from_secs(1);
 
 /// A write that is ready for the log.
 pub(super) struct Encoded {
     pub id: RequestId,
     pub forum: ForumId,
     pub is_post: bool,
+    /// Whether its form addresses somebody.
+    pub has_recipient: bool,
+    /// Whether its row goes to the forum's group user, if there is one.
+    pub is_to_subscribers: bool,
     /// Whether it uses a moderator's rights.
     pub moderates: bool,
     /// What the log stores, and a peer executes if there is no valid draft.
@@ -61,7 +65,7 @@ impl Calls {
         Ok(appended)
     }
 
-    async fn propose_task(
+    pub(super) async fn propose_task(
         &self,
         id: RequestId,
         task: Task,
@@ -131,7 +135,7 @@ impl Calls {
     }
 
     /// What a write needs of its forum's window, for its draft and for its answer.
-    fn need_of(&self, write: &Encoded) -> Need {
+    pub(super) fn need_of(&self, write: &Encoded) -> Need {
         // A deletion is drafted from its row, and a primary's answer is checked against it.
         if !write.is_post {
             return Need::of(LOADED_MESSAGES);

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use loop_atomjump::Role;
+use loop_atomjump::{Role, anonymize, names_recipient};
 use loop_hub_consensus::log::AgreedLog;
 use loop_hub_fleet::mesh::{
     Mesh,
@@ -12,8 +12,9 @@ use loop_hub_fleet::mesh::{
 };
 use loop_hub_gateway::{AccessRefusal, CallError, ClientCall};
 use loop_proto::{
-    ids::PeerId,
+    ids::{ForumKey, PeerId},
     plugins::SAID_BYTES_MAX,
+    sites::Scope,
     v1::{self, rows_request::Kind},
 };
 use loop_raft_store::machine::HubState;
@@ -23,6 +24,10 @@ use tokio::time::{Instant, timeout_at};
 const PEERS_MAX: usize = 2;
 /// Longest wait for one of them, a little longer than it waits for its script.
 const PEER_TIMEOUT: Duration = Duration::from_secs(4);
+
+const NOT_TRUSTED: CallError = CallError::NotNow(
+    "this request is about a private message or a private chat, and the operator trusts no machine with plugins to see those",
+);
 
 /// Where plugins are.
 pub struct Plugins {
@@ -39,6 +44,7 @@ type Found = (PeerId, PeerLocation);
 impl Plugins {
     /// What a script says, at the latest at `deadline`.
     pub async fn ask(&self, script: &str, call: ClientCall, deadline: Instant) -> Result<Bytes, CallError> {
+        let site = call.forum_name().and_then(Scope::of_prefix);
         let v1::ClientRequest { query, form, session_id, .. } = call.request;
         // What another site's page, or a message, has made a browser send is nobody's.
         let session_id = if call.is_foreign { String::new() } else { session_id };
@@ -56,16 +62,39 @@ impl Plugins {
             let forum = state.forum(state.forum_by_key(call.forum?)?)?;
             Some(forum.serving().collect::<Vec<_>>())
         });
-        let peers = able(&self.mesh.presence, &self.peers, &holders.unwrap_or_default());
+        // The forum may have been closed to the public a moment ago, through another hub.
+        if call.forum.is_some() {
+            self.log.fresh(deadline).await?;
+        }
+        let allowed: Vec<PeerId> = self.log.read(|state| {
+            let is_public = !names_recipient(&call.params)
+                && call.forum.is_none_or(|key| is_for_volunteers(state, key, site));
+            self.peers.iter().copied().filter(|peer| is_public || state.is_trusted(*peer)).collect()
+        });
+        if allowed.is_empty() && !self.peers.is_empty() {
+            return Err(NOT_TRUSTED);
+        }
+        let peers = able(&self.mesh.presence, &allowed, &holders.unwrap_or_default());
         let asked = v1::PluginCall {
             script: script.to_owned(),
-            query,
-            form,
+            query: anonymize::form(&query).into(),
+            form: anonymize::form(&form).into(),
             session_id,
             user_id: user_id.unwrap_or(0),
         };
         first_answer(&self.mesh, peers, &asked, deadline).await
     }
+}
+
+/// Returns whether volunteers may read a forum. One that does not exist yet is judged by the `site` that it would join.
+fn is_for_volunteers(state: &HubState, key: ForumKey, site: Option<Scope>) -> bool {
+    let confinement = state.confinement_of(key, site);
+    let is_at_desk = site.is_some_and(|site| state.sites().is_desk(site));
+    let forum = state.forum_by_key(key).and_then(|id| state.forum(id));
+    !confinement.confined
+        && !confinement.members_only
+        && !is_at_desk
+        && forum.is_none_or(|forum| state.is_open_to_all(forum))
 }
 
 /// Those of `named` that can answer: first who has the forum that it is about, else as they are named. Plugins keep what they know where

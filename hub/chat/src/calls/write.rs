@@ -3,7 +3,10 @@
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use futures::join;
-use loop_atomjump::{Call, Given, TextRules, post::Post};
+use loop_atomjump::{
+    Call, Given, TextRules, names_recipient,
+    post::{Post, Recipient},
+};
 use loop_hub_consensus::log::ProposeError;
 use loop_hub_gateway::{
     AccessRefusal, CallError,
@@ -20,7 +23,13 @@ use loop_raft_store::machine::{Exclusion, HubState, Principal, level};
 use prost::Message;
 use tokio::time::{Instant, timeout_at};
 
-use super::{drafts::Encoded, parts::Calls, refused::not_agreed, waiters::WaitHandle};
+use super::{
+    drafts::Encoded,
+    parts::Calls,
+    private_posts::{NEEDS_DRAFT, NOT_SENT},
+    refused::not_agreed,
+    waiters::WaitHandle,
+};
 use crate::{
     access::{Original, is_mistyped_site},
     screening::Verdict,
@@ -88,6 +97,11 @@ impl Calls {
         }
         if let Action::Delete(id) = write.action {
             Box::pin(self.check_deletable(write, id, deadline)).await?;
+        }
+
+        // AtomJump's page sends the first letters with a public notice, and the message may yet become private.
+        if let Some(notice) = write.post_mut().filter(|post| post.is_typing) {
+            notice.text = ".".to_owned();
         }
 
         let pictures = &write.post().map(|post| UploadName::all_in(&post.text)).unwrap_or_default();
@@ -176,7 +190,8 @@ impl Calls {
         pictures: &BTreeSet<UploadName>,
         deadline: Instant,
     ) -> Result<Appending, CallError> {
-        let rules = text_rules(self.log.read(HubState::level), write.post())?;
+        // A post that the hubs cannot store yet is not held either, and opens no forum.
+        text_rules(self.log.read(HubState::level), write.post())?;
         for _ in 0..APPENDS_MAX {
             if write.opens().is_none() {
                 self.log.fresh(deadline).await?;
@@ -209,6 +224,8 @@ impl Calls {
             if known.is_none() && approved.is_none() && self.is_shut_out(write, deadline).await? {
                 return Ok(Appending::Nothing(Some(forum)));
             }
+            // The level may have risen meanwhile, and only the newer rules can be drafted.
+            let rules = text_rules(self.log.read(HubState::level), write.post())?;
             let encoded = self.encode(write, forum, rules, pictures);
             if let Some(appended) = self.append(encoded, sender, deadline).await? {
                 return Ok(Appending::Appended(forum, appended));
@@ -267,6 +284,10 @@ impl Calls {
             id: write.request_id,
             forum,
             is_post: write.post().is_some(),
+            has_recipient: names_recipient(&params),
+            // Where a site addresses the post itself, the form lacks this field.
+            is_to_subscribers: params.has("whisper_site")
+                && write.post().is_some_and(|post| post.recipient == Recipient::Staff),
             moderates: request.moderates,
             call: Call::of(&request, params, Some(forum), Given::default(), HubTime(0)),
             task: v1::AppendTask {
@@ -280,7 +301,7 @@ impl Calls {
         }
     }
 
-    /// Proposes a task. Returns `None` if its forum is gone, or if the log does not admit the sender.
+    /// Proposes a task. Returns `None` if its forum is gone or has become private, or if the log does not admit the sender.
     async fn append(
         &self,
         encoded: Encoded,
@@ -288,10 +309,26 @@ impl Calls {
         deadline: Instant,
     ) -> Result<Option<v1::TaskAppended>, CallError> {
         let id = encoded.id;
-        match self.propose_write(encoded, sender, deadline).await {
+        // This hub may be behind. The log decides again, so a wrong guess only costs a round.
+        let is_private = encoded.is_post
+            && self.log.read(|state| {
+                state
+                    .forum(encoded.forum)
+                    .is_some_and(|forum| state.is_private_post(forum, encoded.has_recipient))
+            });
+        let proposed = if is_private {
+            Box::pin(self.propose_private(encoded, sender, deadline)).await
+        } else {
+            self.propose_write(encoded, sender, deadline).await
+        };
+        match proposed {
             Ok(appended) => Ok(Some(appended)),
+            Err(ProposeError::Rejected(no)) if is_private && no.code() == NEEDS_DRAFT => Err(NOT_SENT),
             Err(ProposeError::Rejected(no))
-                if matches!(no.code(), RejectionCode::UnknownForum | RejectionCode::NotCaughtUp) =>
+                if matches!(
+                    no.code(),
+                    RejectionCode::UnknownForum | RejectionCode::NotCaughtUp | NEEDS_DRAFT
+                ) =>
             {
                 Ok(None)
             }

@@ -54,6 +54,20 @@ impl Windows {
         drafted.unwrap_or(Err(Fallback::NoWindow))
     }
 
+    /// Marks the forum's window as in use until the result is dropped, so that other windows are evicted first.
+    pub(crate) fn pin(&self, forum: ForumId) -> impl Send + use<> {
+        self.cache.enter(forum)
+    }
+
+    /// Returns whether another copy lets a user write, if the window is an untrusted peer's.
+    pub(crate) async fn second_copy_lets_write(&self, forum: ForumId, user: Option<u32>) -> bool {
+        let slot = self.cache.table.lock().get(forum);
+        let sender = slot.and_then(|slot| *slot.sent_by.lock());
+        let volunteer = sender.filter(|peer| !self.cache.state.read(|state| state.is_trusted(*peer)));
+        let Some((opinions, volunteer)) = self.opinions.as_ref().zip(volunteer) else { return false };
+        opinions.lets_write(forum, user, volunteer).await.is_some()
+    }
+
     /// Loads the forum's window and its older names. Both go on after the deadline, for the next writer.
     pub async fn prepare_drafts(self: &Arc<Self>, forum: ForumId, deadline: Instant) {
         let Ok(slot) = self.ready(forum, &Need::of(LOADED_MESSAGES), deadline).await else { return };
@@ -145,7 +159,9 @@ fn names_request(
     forum: ForumId,
     asked: v1::OlderNames,
 ) -> Option<(v1::RowsRequest, Holders)> {
-    let forum = state.forum(forum).filter(|_| state.is_drafting())?;
+    // Private posts are drafted even if the operator has switched drafting off.
+    let forum =
+        state.forum(forum).filter(|forum| state.is_drafting() || state.is_private_post(forum, true))?;
     let kind = Some(Kind::Names(asked));
     let holders = forum.serving().filter(|peer| state.suspended_ms(*peer) == 0).collect();
     Some((v1::RowsRequest { id: 0, fence: forum.newest_record, kind }, Holders::Of(holders)))

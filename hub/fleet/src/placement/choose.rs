@@ -137,12 +137,10 @@ impl Placement {
             Some((forum.primary, forum.serving().collect::<Vec<_>>(), forum.newest_record))
         });
         let (primary, serving, newest) = forum.ok_or(Fallback::NoRow)?;
-        if !self.presence.is_without_plugins(primary) {
-            return Err(Fallback::Plugins);
-        }
         let furthest = self.presence.find_all(serving).iter().map(|(_, at)| at.cursor()).max();
         match furthest {
             Some(cursor) if cursor.saturating_add(LAG_MAX) < newest => Err(Fallback::Copies),
+            _ if !self.presence.is_without_plugins(primary) => Err(Fallback::Plugins),
             _ => Ok(()),
         }
     }

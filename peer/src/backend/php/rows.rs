@@ -2,6 +2,7 @@
 //!
 //! Dates are in the server's own time zone, as the PHP writes and reads them.
 
+use loop_atomjump::encryption::is_encrypted;
 use loop_proto::{
     ids::TaskId,
     v1::{self, MessageStatus, fact::Kind},
@@ -119,11 +120,15 @@ pub fn statement(sql: &'static str, values: Vec<Value>) -> Statement {
 fn message(row: &v1::MessageStored) -> Statement {
     let active = if row.active { "true" } else { "false" };
     let status = if row.status() == MessageStatus::Typing { "typing" } else { "final" };
+    // The PHP and its plugins would take a ciphertext for a message, and might show or mail it.
+    let is_readable = !is_encrypted(row);
+    let text = if is_readable { row.text.as_str() } else { "" };
+    let html = if is_readable { row.html.as_str() } else { "" };
     let values = vec![
         row.id.into(),
         row.forum_id.into(),
-        row.text.as_str().into(),
-        with_readable_reactions(&row.html).into(),
+        text.into(),
+        with_readable_reactions(html).into(),
         row.shouted_at_s.into(),
         active.into(),
         status.into(),

@@ -48,6 +48,12 @@ pub fn says_nothing(params: &Params) -> bool {
     params.get("typing") != Some(b"on") && !text::is_visible(&params.text("message").unwrap_or_default())
 }
 
+/// Returns whether a form addresses its message to somebody, so that its row has a recipient.
+#[doc(hidden)]
+pub fn names_recipient(params: &Params) -> bool {
+    params.text("whisper_to").is_some_and(|to| !to.trim().is_empty())
+}
+
 /// Since when the same text must have come that a message of `now_s` repeats, seconds.
 pub fn repeated_since(now_s: u64) -> u64 {
     (now_s + 1).saturating_sub(REPETITION_S)
@@ -361,15 +367,14 @@ pub fn degrees_of(text: &str, most: f64) -> Option<f64> {
 
 /// Whom the message is for: address and user; an empty address is everybody.
 fn whisper_target(request: &Request, group: Option<u32>) -> (String, Option<u32>) {
-    let to = request.params.text("whisper_to").unwrap_or_default();
-    let to = to.trim();
-    if to.is_empty() {
+    if !names_recipient(&request.params) {
         return (String::new(), None);
     }
     if let Some(group) = group.filter(|_| is_to_site(request)) {
         return (GROUP_ADDRESS.to_owned(), Some(group));
     }
-    let first = to.split(',').next().unwrap_or_default();
+    let to = request.params.text("whisper_to").unwrap_or_default();
+    let first = to.trim().split(',').next().unwrap_or_default();
     let (address, id) = first.split_once(':').unwrap_or((first, ""));
     let address: String =
         address.trim().chars().filter(|c| !c.is_control()).take(ADDRESS_CHARS_MAX).collect();

@@ -1,4 +1,5 @@
-//! Drafted writes: checks a draft's premises, and fills in what only the log knows. A failed premise leaves an ordinary task.
+//! Drafted writes: checks a draft's premises, and fills in what only the log knows. A failed premise leaves an ordinary task,
+//! except that a private post is rejected.
 //!
 //! Hubs are trusted, so nothing here checks or computes a text.
 
@@ -6,7 +7,7 @@ use std::sync::Arc;
 
 use loop_atomjump::{NameHolders, RANK_MAX};
 use loop_proto::{
-    breakage::{self, Breakage},
+    breakage::{self, Breakage, Bug},
     ids::{MessageId, RequestId},
     v1::{self, fact::Kind as FactKind, outcome::Kind},
 };
@@ -17,6 +18,9 @@ use super::{
         command::DraftTask,
         drafts::digits,
         evolve::Change,
+        judge::is_about,
+        level,
+        private_posts::without_content,
         recent_changes::RowChange,
         record::{FactsBody, Record, RecordBody},
         sessions::{self, Session},
@@ -25,26 +29,43 @@ use super::{
     answers::message_steps,
     decision::{Decided, Decision, next_record},
     replica_set::ReplicaSetChange,
-    tasks::{NewTask, appended_before},
+    tasks::{NewTask, appended_before, needs_draft},
 };
 
 pub(super) fn draft_task(state: &HubState, request: RequestId, command: DraftTask) -> Decided {
-    let DraftTask { task, premises, fact, texts, mut receipt, session } = command;
+    let DraftTask { mut task, premises, fact, texts, mut receipt, session } = command;
     if let Some(before) = appended_before(state, request, task.forum)? {
         return Ok(Decision::unchanged(Kind::TaskAppended(before)));
     }
+    let is_private = state.is_private_task(&task, fact.as_ref());
+    let leaked = Bug::PrivateTaskOpened.is_on().then(|| task.clone());
+    if is_private {
+        task.request = without_content(&task.request);
+    }
     let task = NewTask::of(state, request, task)?;
-    let completed = check_premises(state, &task, &premises).and_then(|later| match fact {
+
+    let taken =
+        if is_private { state.takes_private_draft(task.forum) } else { state.takes_draft(task.forum) };
+    let later = taken.ok().and_then(|()| check_premises(state, &task, &premises));
+    let completed = later.and_then(|later| match fact {
         Some(fact) => Some(vec![complete(state, &task, fact, texts, later)?]),
         None => Some(Vec::new()),
     });
     let Some(facts) = completed.map(|facts| v1::Facts { facts }) else {
+        let task = match leaked {
+            Some(whole) => NewTask::of(state, request, whole)?,
+            None if is_private => return Err(needs_draft()),
+            None => task,
+        };
         return Ok(Decision { answer: Kind::TaskAppended(task.appended()), changes: task.changes });
     };
-    if let (Some(id), None) = (task.message_id, task.open_message) {
+    // A private post in a read-only forum is drafted as a refusal, whose receipt names no message.
+    let is_refusal = facts.facts.is_empty() && state.level >= level::ENCRYPTION;
+    if !is_refusal && let (Some(id), None) = (task.message_id, task.open_message) {
         receipt.sid_json = Some(id.get().to_string());
     }
     let appended = v1::TaskAppended { receipt: Some(receipt.clone()), ..task.appended() };
+    let needs_new_epoch = voids_open_tasks(state, &task, is_private);
 
     let NewTask { forum, mut changes, .. } = task;
     let ahead = task.id.get() - state.newest();
@@ -65,9 +86,7 @@ pub(super) fn draft_task(state: &HubState, request: RequestId, command: DraftTas
         let record = sessions::changed(&before, &change, id, state.now);
         changes.push(Change::SessionStored(key, Session { record, stored_at: state.session_time() }));
     }
-    // The write has passed open tasks. A new epoch voids what their primary executed without it.
-    if !forum.open_tasks.is_empty() && state.is_deserted(forum) && !breakage::is_on(Breakage::DraftKeepsEpoch)
-    {
+    if needs_new_epoch && !breakage::is_on(Breakage::DraftKeepsEpoch) {
         let mut next = ReplicaSetChange::of(state, forum);
         next.lead(forum.primary)?;
         changes.extend(next.recorded(next_record(state, ahead + 1)?).1);
@@ -75,9 +94,22 @@ pub(super) fn draft_task(state: &HubState, request: RequestId, command: DraftTas
     Ok(Decision { answer: Kind::TaskAppended(appended), changes })
 }
 
+/// Returns whether a draft passes open tasks that their primary must execute again, under a new epoch.
+///
+/// A private post also passes tasks that a connected primary is working on. Their results stand unless they are about the same
+/// message, because otherwise a stream of private posts would keep all public ones from being written.
+fn voids_open_tasks(state: &HubState, task: &NewTask<'_>, is_private: bool) -> bool {
+    let forum = task.forum;
+    if forum.open_tasks.is_empty() {
+        return false;
+    }
+    let mut open = forum.open_tasks.iter().filter_map(|id| state.open_task(*id));
+    let message = task.open_message.or(task.message_id).filter(|_| is_private);
+    state.is_deserted(forum) || message.is_some_and(|message| open.any(|record| is_about(record, message)))
+}
+
 /// `None` if a premise has failed; else by how many ranks the author has moved back among the holders of the name.
 fn check_premises(state: &HubState, task: &NewTask<'_>, premises: &v1::Premises) -> Option<usize> {
-    state.takes_draft(task.forum).ok()?;
     require(is_same_session(task, premises), Breakage::DraftIgnoresSession)?;
     let target = (task.message_id.is_some(), task.open_message.map_or(0, MessageId::get));
     require(target == (premises.creates_message, premises.open_message), Breakage::DraftIgnoresMessage)?;

@@ -33,9 +33,15 @@ pub(super) const TRIM_PER_APPLY_MAX: u64 = 50_000;
 pub(super) fn append_task(state: &HubState, request: RequestId, command: AppendTask) -> Decided {
     let (appended, changes) = match appended_before(state, request, command.forum)? {
         Some(before) => (before, Vec::new()),
+        None if state.is_private_task(&command, None) => return Err(needs_draft()),
         None => NewTask::of(state, request, command).map(|task| (task.appended(), task.changes))?,
     };
     Ok(Decision { answer: Kind::TaskAppended(appended), changes })
+}
+
+/// Rejects a private post that would become an open task: the forum's replicas must not get its request.
+pub(super) fn needs_draft() -> v1::Rejection {
+    rejection(RejectionCode::BadReplicas, 0, 0)
 }
 
 /// What became of the request, if it is not the first time that it is sent.
