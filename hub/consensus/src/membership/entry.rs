@@ -8,7 +8,7 @@ use loop_raft_store::{
     raft_codec::{hub_node_from_proto, hub_node_to_proto},
     raft_types::{HubNode, Membership as Members, StoredMembership},
 };
-use openraft::async_runtime::watch::WatchReceiver;
+use openraft::{Instant as _, async_runtime::watch::WatchReceiver};
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
@@ -227,9 +227,10 @@ impl Membership {
             }
             // The entry that took it out may never have reached this hub: it follows a leader that has forgotten it.
             let known = metrics.last_log_index.unwrap_or(0);
+            let silence = metrics.last_leader_contact.as_ref().map(|at| at.elapsed());
             for other in self.group.others().into_iter().map(|node| node.node_id) {
-                let may_lead = metrics.current_leader.is_none_or(|leader| leader == other);
-                if may_lead && self.goes_on_without(other, known).await {
+                let is_asked = may_lead(other, metrics.current_leader, silence);
+                if is_asked && self.goes_on_without(other, known).await {
                     return;
                 }
             }
@@ -249,6 +250,14 @@ impl Membership {
             && status.applied_index > known
             && members.all(|node| node.node_id != self.group.own_id())
     }
+}
+
+/// Whether `other` may be the leader now. `silence` is the time since this hub heard `last_leader`, if it has since its start.
+///
+/// A removed hub learns of no later election. So once its last leader is silent, any hub may lead.
+fn may_lead(other: u64, last_leader: Option<u64>, silence: Option<Duration>) -> bool {
+    let is_silent = silence.is_none_or(|silence| silence >= ASK_WHETHER_OUT);
+    is_silent || last_leader.is_none_or(|leader| leader == other)
 }
 
 /// Gives the lead to another voter that does as well as `least`, so that the others need not find out by silence. False: this hub does
@@ -293,6 +302,18 @@ fn successor(others: &[(u64, u64, Standing)], least: Standing) -> Option<u64> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_hub_whose_leader_is_silent_asks_all_hubs_whether_it_was_removed() {
+        for (last_leader, silence, asked) in [
+            (Some(2), Some(Duration::ZERO), [true, false]),
+            (Some(2), Some(ASK_WHETHER_OUT), [true, true]),
+            (Some(2), None, [true, true]),
+            (None, None, [true, true]),
+        ] {
+            assert_eq!([2, 3].map(|other| may_lead(other, last_leader, silence)), asked);
+        }
+    }
 
     #[test]
     fn the_lead_goes_to_a_hub_that_is_there_and_has_the_log_and_rather_to_one_with_room() {
