@@ -12,17 +12,22 @@ use std::{
 use anyhow::{Context, anyhow, ensure};
 use data_encoding::HEXLOWER;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use loop_atomjump::encryption::MessageKey;
 use loop_net::paths;
-use loop_peer::backend::{
-    Backend, InstallError, Progress, Scope,
-    embedded::{
-        EmbeddedBackend, EmbeddedConfig, ForHubs, ImportFailure, ImportOptions, ImportOutcome, Imported,
-        LeftOut, People, WatchImport,
+use loop_peer::{
+    backend::{
+        Backend, InstallError, Progress, Scope,
+        embedded::{
+            EmbeddedBackend, EmbeddedConfig, ForHubs, ImportFailure, ImportOptions, ImportOutcome, Imported,
+            LeftOut, People, WatchImport, decrypt_checkpoint_file,
+        },
     },
+    message_keys,
 };
 use loop_proto::{
     ids::{ForumId, ForumKey, typed},
     import_file::PEOPLE,
+    v1,
 };
 
 use crate::cli::{Export, Import};
@@ -42,26 +47,48 @@ pub fn export(dir: &Path, what: Export) -> anyhow::Result<String> {
     );
     let backend = open(dir)?;
     let Export { forum, for_hubs, people, out, json } = what;
+    // An anchor's folder has the key of private messages, and so has the backup that `--people` names.
+    let folders = people.as_deref().and_then(Path::parent).into_iter().chain([dir]);
+    let keys = folders.map(message_keys::of_folder).collect::<io::Result<Vec<_>>>()?.concat();
     let printed = match (forum, for_hubs) {
-        (Some(forum), _) => export_one(&backend, &forum, out, json)?,
-        (None, Some(file)) => export_for_hubs(&backend, people.as_deref(), &file, json)?,
-        (None, None) => export_all(&backend, &out.unwrap_or_else(|| "forums".into()), json)?,
+        (Some(forum), _) => export_one(&backend, &keys, &forum, out, json)?,
+        (None, Some(file)) => export_for_hubs(&backend, keys, people.as_deref(), &file, json)?,
+        (None, None) => export_all(&backend, &keys, &out.unwrap_or_else(|| "forums".into()), json)?,
     };
     backend.close();
     Ok(printed)
 }
 
+/// Writes one forum as SQL, and decrypts what `keys` can.
+fn write_sql(
+    backend: &EmbeddedBackend,
+    keys: &[MessageKey],
+    forum: ForumId,
+    out: &Path,
+) -> anyhow::Result<v1::CheckpointHeader> {
+    write(out, |part, progress| {
+        let mut header = backend.export(Scope::Forum(forum), 0, part, progress)?;
+        let unreadable = decrypt_checkpoint_file(part, &mut header, keys)?;
+        if unreadable > 0 {
+            let _ = writeln!(
+                io::stderr(),
+                "loop-peer: warning: {unreadable} private messages of {forum} stay encrypted. The server's operator gets them in plain with `hubctl backup`"
+            );
+        }
+        Ok(header)
+    })
+}
+
 fn export_one(
     backend: &EmbeddedBackend,
+    keys: &[MessageKey],
     forum: &str,
     out: Option<PathBuf>,
     json: bool,
 ) -> anyhow::Result<String> {
     let forum = find(backend, forum)?;
     let out = out.unwrap_or_else(|| file_of(forum).into());
-    let header = write(&out, |part, progress| {
-        backend.export(Scope::Forum(forum), 0, part, progress).map_err(Into::into)
-    })?;
+    let header = write_sql(backend, keys, forum, &out)?;
     let digest = HEXLOWER.encode(&header.digest);
     if json {
         let result = serde_json::json!({
@@ -85,7 +112,12 @@ fn export_one(
 }
 
 /// Whoever was interrupted goes on where they were: a file has its name once it is whole.
-fn export_all(backend: &EmbeddedBackend, folder: &Path, json: bool) -> anyhow::Result<String> {
+fn export_all(
+    backend: &EmbeddedBackend,
+    keys: &[MessageKey],
+    folder: &Path,
+    json: bool,
+) -> anyhow::Result<String> {
     fs::create_dir_all(folder).with_context(|| format!("cannot make {}", folder.display()))?;
     let (mut written, mut there_before) = (0_u64, 0_u64);
     for forum in backend.whole_forums()? {
@@ -94,9 +126,7 @@ fn export_all(backend: &EmbeddedBackend, folder: &Path, json: bool) -> anyhow::R
             there_before += 1;
             continue;
         }
-        write(&file, |part, progress| {
-            backend.export(Scope::Forum(forum), 0, part, progress).map_err(Into::into)
-        })?;
+        write_sql(backend, keys, forum, &file)?;
         written += 1;
     }
     let folder = folder.display().to_string();
@@ -110,14 +140,16 @@ fn export_all(backend: &EmbeddedBackend, folder: &Path, json: bool) -> anyhow::R
 
 fn export_for_hubs(
     backend: &EmbeddedBackend,
+    keys: Vec<MessageKey>,
     people: Option<&Path>,
     file: &Path,
     json: bool,
 ) -> anyhow::Result<String> {
-    let people = match people {
+    let mut people = match people {
         Some(file) => People::read(file).with_context(|| format!("cannot read {}", file.display()))?,
         None => People::default(),
     };
+    people.add_keys(keys);
     let found =
         write(file, |part, progress| backend.export_for_hubs(people, part, progress).map_err(Into::into))?;
     let ForHubs { forums, messages, users, accounts, left_out } = found;

@@ -11,6 +11,8 @@ pub mod identity;
 pub mod image;
 pub mod io;
 pub mod limits;
+#[doc(hidden)]
+pub mod message_keys;
 pub mod php_place;
 pub mod quiet_hours;
 mod run;

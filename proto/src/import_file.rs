@@ -20,6 +20,10 @@ pub const LOST_PASSWORD: &str = "lost";
 /// The header by which a hub says that it checks every message of the copy that it sends for a backup.
 pub const VERIFIED_HEADER: &str = "loop-verified";
 
+/// The header by which a client says that it decrypts a forum's copy itself.
+#[doc(hidden)]
+pub const DECRYPTS_HEADER: &str = "loop-decrypts";
+
 /// Longest piece, bytes.
 const PART_BYTES_MAX: usize = 64 << 10;
 const DAMAGED: &str = "it is damaged: write it anew";

@@ -1,5 +1,8 @@
 //! Questions of a backup that hubs of earlier releases do not know.
 
+use std::time::Duration;
+
+use bytes::Bytes;
 use loop_proto::v1;
 use tonic::{Code, Response, Status};
 
@@ -7,6 +10,9 @@ use super::{
     admin::{Admin, Client},
     error::AdminError,
 };
+
+/// A hub may have to ask several peers for a page, and then changes its messages one by one.
+const DECRYPTED_WITHIN: Duration = Duration::from_secs(90);
 
 impl Admin {
     /// All sessions by their keys; `None`: the hub is of a release that does not list them.
@@ -46,6 +52,25 @@ impl Admin {
     ) -> Result<Option<v1::RestoreUploads>, AdminError> {
         let ask = |mut hub: Client, request| async move { if_known(hub.select_images(request).await) };
         self.ask(piece, ask).await
+    }
+
+    /// The key of private messages, or no bytes if the hubs have none. A new server first takes `adopt`, unless that is empty.
+    #[doc(hidden)]
+    pub async fn exchange_message_key(&self, adopt: &[u8]) -> Result<Bytes, AdminError> {
+        let ask = |mut hub: Client, request| async move { if_known(hub.exchange_message_key(request).await) };
+        let reply = self.ask(v1::MessageKeyRequest { adopt: Bytes::copy_from_slice(adopt) }, ask).await?;
+        Ok(reply.unwrap_or_default().key)
+    }
+
+    /// Decrypts those messages in one page of a forum that a recovery or an import had no key for.
+    #[doc(hidden)]
+    pub async fn decrypt_messages(
+        &self,
+        request: v1::DecryptRequest,
+    ) -> Result<v1::DecryptReply, AdminError> {
+        let ask = |mut hub: Client, request| async move { if_known(hub.decrypt_messages(request).await) };
+        let reply = self.waiting(self.within.saturating_add(DECRYPTED_WITHIN)).ask(request, ask).await?;
+        reply.ok_or_else(|| AdminError::Impossible("this hub cannot decrypt messages: upgrade it".to_owned()))
     }
 
     /// Tells the hubs that a verified backup has just been finished.

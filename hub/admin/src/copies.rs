@@ -3,9 +3,12 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use loop_proto::{import_file::VERIFIED_HEADER, v1};
+use loop_proto::{
+    import_file::{DECRYPTS_HEADER, VERIFIED_HEADER},
+    v1,
+};
 use tokio::time::timeout;
-use tonic::{Code, Request, Streaming};
+use tonic::{Code, Request, Streaming, metadata::MetadataValue};
 
 use super::{
     admin::{Admin, Client},
@@ -29,8 +32,22 @@ impl Admin {
     /// Asks for a forum's copy, with everything in it that was acknowledged before. `without_majority`: as far as the asked hub knows,
     /// because most others are lost.
     pub async fn copy_forum(&self, forum_id: u32, without_majority: bool) -> Result<ForumCopy, AdminError> {
+        self.open_copy(forum_id, without_majority, false).await
+    }
+
+    /// The same. If the caller `decrypts`, the hub passes the peer's bytes on as they come, and needs no room for them.
+    #[doc(hidden)]
+    pub async fn open_copy(
+        &self,
+        forum_id: u32,
+        without_majority: bool,
+        decrypts: bool,
+    ) -> Result<ForumCopy, AdminError> {
         let patient = self.waiting(self.within.saturating_add(BEGINS_WITHIN));
-        let copy = |mut hub: Client, request: Request<v1::CopyForumRequest>| async move {
+        let copy = |mut hub: Client, mut request: Request<v1::CopyForumRequest>| async move {
+            if decrypts {
+                request.metadata_mut().insert(DECRYPTS_HEADER, MetadataValue::from_static("true"));
+            }
             let response = hub.copy_forum(request).await?;
             let is_verified = response.metadata().contains_key(VERIFIED_HEADER);
             Ok(response.map(|chunks| (chunks, is_verified)))

@@ -151,7 +151,7 @@ fn bytes_by_forum(spool: &mut File) -> Result<BTreeMap<u32, u64>, Error> {
 
 fn spooled(event: Event) -> Option<Spooled> {
     let Event::RecordAppended(record) = event else { return None };
-    let facts = record.facts()?.facts.clone();
+    let facts = record.facts_for_peers()?;
     Some(Spooled { record: record.id.get(), forum: record.forum.map(ForumId::get), facts })
 }
 

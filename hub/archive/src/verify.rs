@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, path::Path};
 
+use loop_atomjump::encryption::decrypt;
 use loop_peer::backend::embedded::Salvage;
 use loop_proto::{ids::ForumId, v1::fact::Kind};
 use loop_raft_store::machine::{HubState, KnownMessages, Salvaged};
@@ -44,8 +45,9 @@ pub fn verify(state: &HubState, salvaged: &Salvaged, anchor: &Path) -> Result<Ve
         return Err(Error::Content(format!("the new database is damaged: {damage}")));
     }
     database.each_row(|row| {
-        if let Kind::MessageStored(row) = row
+        if let Kind::MessageStored(mut row) = row
             && row.active
+            && decrypt(state.message_key(), &mut row).is_ok()
         {
             verified.messages += 1;
             if let Some(Tally { known, unmatched }) =

@@ -8,6 +8,7 @@
 #![doc(hidden)]
 
 mod check;
+mod decrypt;
 mod finished;
 mod folder;
 mod import;
@@ -16,6 +17,7 @@ mod progress;
 mod restore;
 
 pub use check::{BadCopy, CheckReport, LostMessages, check};
+pub use decrypt::{DecryptReport, decrypt};
 pub use finished::{Backup, ForumFile};
 pub use folder::{NextIds, Verification, hash_of, unreadable};
 pub use import::{

@@ -98,7 +98,7 @@ async fn verify_forum(admin: &Admin, forum: &Forum) -> Result<()> {
             bail!("peer p{peer_id} has not answered. Run this again when it is connected");
         }
         ensure!(
-            digest == forum.digest[..],
+            forum.digests.iter().any(|expected| digest == expected[..]),
             "peer p{peer_id} has other rows; somebody may have written meanwhile. {AGAIN}"
         );
     }

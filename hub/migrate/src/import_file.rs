@@ -12,13 +12,17 @@ use std::{
 use anyhow::{Context, Result, ensure};
 use bytes::Bytes;
 use data_encoding::HEXLOWER_PERMISSIVE;
-use loop_atomjump::import::{self, Raised};
+use loop_atomjump::{
+    encryption::MessageKey,
+    import::{self, Raised},
+};
 use loop_proto::{
     digest::Digester,
     ids::{ForumId, ForumKey},
     import_file::{ImportWriter, ROWS_BYTES_MAX},
     v1::{self, fact::Kind as Row, import_part::Kind as Part},
 };
+use loop_raft_store::machine::EncryptedRows;
 
 use crate::{
     history::{FIRST_FORUM, ForumRows, History},
@@ -39,8 +43,8 @@ pub struct Forum {
     /// Its id in the old group.
     pub id: u32,
     pub key: ForumKey,
-    /// The digest of its rows, as peers compute it.
-    pub digest: [u8; 32],
+    /// The digests of its rows as peers compute them, for each choice of rows that the hubs may encrypt.
+    pub digests: [[u8; 32]; 3],
     /// Its unfinished messages, hidden. They are not in the file, because hubs remove them after a while.
     pub drafts: Vec<v1::MessageStored>,
 }
@@ -88,6 +92,7 @@ pub fn write(
     peers: &[PeerData],
     now_s: u64,
     accepts_loss: bool,
+    message_key: Option<MessageKey>,
 ) -> Result<Contents> {
     let sources = Sources::choose(history, peers)?;
     let lost = sources.incomplete();
@@ -103,7 +108,7 @@ pub fn write(
     }
     let head = sources.head(&users)?;
     let file = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(path)?;
-    let mut out = Writer { parts: ImportWriter::new(BufWriter::new(file))?, now_s };
+    let mut out = Writer { parts: ImportWriter::new(BufWriter::new(file))?, now_s, message_key };
     out.part(Part::MigrationHead(head))?;
     out.rows(&Bytes::new(), users.into_values().map(|user| Row::UserStored(import::user(user))))?;
     let sessions: Vec<v1::ImportSession> = history.sessions.values().cloned().collect();
@@ -195,6 +200,8 @@ struct Writer<W> {
     parts: ImportWriter<W>,
     /// Hubs take no message that is dated later than this.
     now_s: u64,
+    /// The key of the new hubs. It changes only the digests, because the file is plain.
+    message_key: Option<MessageKey>,
 }
 
 impl<W: Write> Writer<W> {
@@ -241,10 +248,24 @@ impl<W: Write> Writer<W> {
         let all = [Row::ForumStored(row)].into_iter().chain(subscriptions).chain(messages);
         let all: Option<Vec<Row>> = all.map(|row| as_stored.row(row, ForumId::new(id), self.now_s)).collect();
         let all = all.context("one of its rows is damaged")?;
-        let mut digester = Digester::default();
-        all.iter().cloned().for_each(|row| digester.add(row));
-        contents.forums.push(Forum { id, key, digest: digester.finish().sha256, drafts });
+        let choices = [EncryptedRows::None, EncryptedRows::WithRecipient, EncryptedRows::All];
+        let digests = choices.map(|encrypted| self.digest(&all, encrypted));
+        contents.forums.push(Forum { id, key, digests, drafts });
         self.rows(&key_bytes, all.into_iter().skip(1))
+    }
+
+    fn digest(&self, rows: &[Row], encrypted: EncryptedRows) -> [u8; 32] {
+        let mut digester = Digester::default();
+        for mut row in rows.iter().cloned() {
+            if let Row::MessageStored(message) = &mut row
+                && let Some(key) = &self.message_key
+                && encrypted.covers(message)
+            {
+                key.encrypt(message);
+            }
+            digester.add(row);
+        }
+        digester.finish().sha256
     }
 }
 

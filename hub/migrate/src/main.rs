@@ -23,6 +23,7 @@ use anyhow::{Context, Result, bail, ensure};
 use clap::Parser;
 use indicatif::{ProgressBar, ProgressStyle};
 use loop_admin::Admin;
+use loop_atomjump::encryption::MessageKey;
 use loop_backup::Counter;
 use loop_net::{doctor::is_locked, private_file};
 use loop_proto::hub_folder::LOG_FOLDER;
@@ -98,13 +99,16 @@ async fn migrate(args: Args) -> Result<()> {
     };
     let peers: Vec<PeerData> = peers.iter().enumerate().map(open).collect::<Result<_>>()?;
     let file = args.work_dir.join("format-1.loop");
-    let contents = import_file::write(&file, &history, &peers, begun_s, args.accept_loss)?;
+    let write_file = |key| import_file::write(&file, &history, &peers, begun_s, args.accept_loss, key);
+    // This finds what is wrong with the old data before any hub is asked.
+    write_file(None)?;
 
     group::register_peers(&admin, &history).await?;
     if args.register_only {
         return Ok(());
     }
     group::wait_for_peers(&admin, &history).await?;
+    let contents = write_file(MessageKey::from_bytes(&admin.exchange_message_key(&[]).await?))?;
     loop_backup::import(&admin, &file, progress_bar).await?;
     // Drafts change the digests, so a later attempt with the same group must not compare them again.
     let group_id = admin.status().await?.group().unwrap_or_default();

@@ -61,6 +61,12 @@ pub fn remove_messages(state: &mut HubState, forum: ForumId, ids: &[u32]) -> Res
     })
 }
 
+/// Has all replicas store a message again. Nothing happens unless the row has the message's fingerprint.
+pub fn repair_message(state: &mut HubState, row: v1::MessageStored) -> Result<()> {
+    let repair = v1::RepairMessages { forum_id: row.forum_id, restored: vec![row], hidden: Vec::new() };
+    apply(state, Body::RepairMessages(repair))
+}
+
 /// Deletes images.
 pub fn remove_images(state: &mut HubState, names: &[UploadName]) -> Result<()> {
     names.chunks(ERASED_IMAGES_MAX).try_for_each(|names| {

@@ -21,6 +21,7 @@ pub mod rebuild;
 pub mod repair;
 pub mod replay;
 mod report;
+mod row_form;
 pub mod site_notes;
 mod stored;
 

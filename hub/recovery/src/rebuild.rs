@@ -10,7 +10,12 @@ use std::{
 };
 
 use anyhow::Result;
-use loop_atomjump::{import, new_rows};
+use loop_atomjump::{
+    anonymize,
+    encryption::{MessageKey, is_encrypted},
+    import, new_rows,
+    unreadable::{self, decrypt_with},
+};
 use loop_peer::backend::embedded::{Rebuild, Salvage};
 use loop_proto::{
     ids::{ForumId, ForumKey, HubId, HubTime, PeerId},
@@ -21,7 +26,7 @@ use loop_raft_store::machine::{
 };
 use prost::Message;
 
-use crate::losses::Losses;
+use crate::{losses::Losses, row_form::Form};
 
 /// The anchor that the state has for this hub.
 pub fn anchor_of(state: &HubState, hub: HubId) -> Option<&Peer> {
@@ -54,12 +59,16 @@ pub struct Outcome {
     pub uncertain: Vec<ForumId>,
     /// How many messages were left out because they were deleted or never written.
     pub unexpected: usize,
+    /// Messages, in plain, of which nobody knows whether the other replicas have them encrypted.
+    pub guessed: Vec<v1::MessageStored>,
 }
 
 /// How far a source can be trusted for rows without a fingerprint.
 pub struct Source {
     /// The last record that it has.
     pub cursor: u64,
+    /// It has followed the log of this state. A backup has not, and neither has a database that is ahead of a broken log.
+    pub is_replica: bool,
     /// No message in it was unreadable.
     pub has_all_messages: bool,
     /// The same for subscriptions.
@@ -97,6 +106,8 @@ pub struct Merge<'a> {
     unexpected: BTreeSet<u32>,
     unfinished: BTreeMap<u32, v1::MessageStored>,
     authors: BTreeSet<u32>,
+    keys: Vec<MessageKey>,
+    guessed: Vec<v1::MessageStored>,
 }
 
 impl<'a> Merge<'a> {
@@ -127,7 +138,14 @@ impl<'a> Merge<'a> {
             unexpected: BTreeSet::new(),
             unfinished,
             authors: BTreeSet::new(),
+            keys: state.message_key().cloned().into_iter().collect(),
+            guessed: Vec::new(),
         }
+    }
+
+    /// Adds keys that the sources may need besides the state's. The new database needs only that one.
+    pub fn add_keys(&mut self, keys: &[MessageKey]) {
+        self.keys.extend_from_slice(keys);
     }
 
     /// Adds a database from the anchor's own folder `dir`, in which forums have the same ids as in the state.
@@ -154,7 +172,8 @@ impl<'a> Merge<'a> {
     ) -> Result<()> {
         let (has_all_messages, has_all_subscriptions) =
             (database.damage.is_none(), database.has_all_subscriptions);
-        let mut source = Source { cursor, has_all_messages, has_all_subscriptions, forums };
+        let is_replica = cursor <= self.state.newest();
+        let mut source = Source { cursor, is_replica, has_all_messages, has_all_subscriptions, forums };
         let is_behind = cursor < self.state.trimmed_through();
         let add = |row| match &row {
             Row::ForumStored(row) if has_all_messages && !is_behind && !database.forums.contains(&row.id) => {
@@ -197,7 +216,12 @@ impl<'a> Merge<'a> {
             Row::UserStored(row) if state.tombstones().of_user(row.id).is_some() => {
                 Some(Row::UserStored(import::user(v1::UserStored { id: row.id, ..Default::default() })))
             }
-            Row::UserStored(row) => (u64::from(row.id) < state.ids().user).then_some(Row::UserStored(row)),
+            Row::UserStored(mut row) => {
+                if !source.is_replica && state.message_key().is_some() {
+                    anonymize::user(&mut row);
+                }
+                (u64::from(row.id) < state.ids().user).then_some(Row::UserStored(row))
+            }
             Row::MessageRemoved(_) | Row::MessageHidden(_) | Row::ForumChanged(_) => None,
         };
         Ok(self.out.zip(row).map_or(Ok(()), |(out, row)| out.add(row))?)
@@ -226,7 +250,36 @@ impl<'a> Merge<'a> {
         }
     }
 
-    fn message(&mut self, source: &Source, row: v1::MessageStored) -> Option<v1::MessageStored> {
+    /// The message as the database gets it, if it belongs there.
+    fn message(&mut self, source: &Source, mut row: v1::MessageStored) -> Option<v1::MessageStored> {
+        let state = self.state;
+        let came_encrypted = is_encrypted(&row);
+        if decrypt_with(&self.keys, &mut row).is_err() {
+            // This is taken if the recovery has put the same placeholder into the state, or if there is no fingerprint.
+            row = unreadable::placeholder(row);
+        }
+        let Some(key) = state.message_key() else { return self.plain_message(source, row) };
+
+        let held = source.forums.get(&row.forum_id).and_then(|id| self.forums.get(id));
+        let is_exact = source.is_replica && held.is_some_and(|held| is_enough(state, held.forum, source));
+        // An old source has exact locations and addresses, which the hubs may have removed since.
+        let anonymous =
+            (!is_exact).then(|| row.clone()).and_then(|mut row| anonymize::message(&mut row).then_some(row));
+        let taken = anonymous.and_then(|row| self.plain_message(source, row));
+        let mut row = taken.or_else(|| self.plain_message(source, row))?;
+
+        let forum = state.forum(ForumId::new(row.forum_id)?)?;
+        let form = Form::of(state, forum, &row);
+        if matches!(form, Form::Mixed { .. }) && !is_exact && row.active && forum.replicas.len() > 1 {
+            self.guessed.push(row.clone());
+        }
+        if form.encrypts(came_encrypted, is_exact) {
+            key.encrypt(&mut row);
+        }
+        Some(row)
+    }
+
+    fn plain_message(&mut self, source: &Source, row: v1::MessageStored) -> Option<v1::MessageStored> {
         let forum = if self.expected.contains_key(&row.id) {
             self.find(&row)?
         } else {
@@ -268,7 +321,8 @@ impl<'a> Merge<'a> {
         }
         // The hubs know already that other copies are incomplete.
         let serves = |forum: &Forum| forum.is_served_by(self.anchor) && forum.gap.is_none();
-        let mut outcome = Outcome { unexpected: self.unexpected.len(), ..Outcome::default() };
+        let mut outcome =
+            Outcome { unexpected: self.unexpected.len(), guessed: self.guessed, ..Outcome::default() };
         for (id, expected) in self.expected.iter().filter(|(_, expected)| !expected.is_found) {
             if serves(self.forums[&expected.forum].forum) {
                 outcome.missing.entry(expected.forum).or_default().push(*id);
@@ -328,7 +382,8 @@ impl<'a> Merge<'a> {
             }
         }
         let forum = record.forum.map(ForumId::get);
-        Ok(self.out.map_or(Ok(()), |out| out.apply(record.id.get(), forum, &body.facts))?)
+        let Some((out, facts)) = self.out.zip(record.facts_for_peers()) else { return Ok(()) };
+        Ok(out.apply(record.id.get(), forum, &facts)?)
     }
 }
 

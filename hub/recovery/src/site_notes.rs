@@ -1,7 +1,8 @@
 //! The notes on sites that a hub keeps in its anchor's folder, for a recovery without the log.
 //!
 //! A peer's database has a forum's messages, but neither its name nor its site. The notes say who may read those messages. They are
-//! rewritten whole, so what is erased from the state leaves them too.
+//! rewritten whole, so what is erased from the state leaves them too. The key of private messages is written with them, into a file of
+//! its own.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -11,8 +12,10 @@ use std::{
     time::Duration,
 };
 
+use loop_atomjump::encryption::MessageKey;
 use loop_hub_consensus::log::AgreedLog;
 use loop_net::{private_file, seldom::Seldom};
+use loop_peer::message_keys;
 use loop_proto::{ids::ForumKey, sites::Scope, v1};
 use loop_raft_store::machine::{
     HubState,
@@ -227,6 +230,7 @@ struct Seen {
     forums: usize,
     has_other_peers: bool,
     sites: Sites,
+    message_key: Option<MessageKey>,
 }
 
 impl Seen {
@@ -238,6 +242,7 @@ impl Seen {
             forums,
             has_other_peers: has_other_peers(state),
             sites: state.sites().clone(),
+            message_key: state.message_key().cloned(),
         }
     }
 
@@ -246,8 +251,14 @@ impl Seen {
             || self.next_forum != earlier.next_forum
             || self.forums != earlier.forums
             || self.has_other_peers != earlier.has_other_peers
+            || self.message_key != earlier.message_key
             || self.sites.changed_since(&earlier.sites).any(|key| is_noted(&key))
     }
+}
+
+/// Writes the state's key of private messages into the anchor's folder.
+pub fn store_key(state: &HubState, dir: &Path) -> io::Result<()> {
+    state.message_key().map_or(Ok(()), |key| message_keys::remember(dir, key))
 }
 
 /// Keeps the notes in `dir` up to date, for the last time after `stop`.
@@ -269,6 +280,7 @@ pub async fn keep(log: &AgreedLog, dir: &Path, stop: &CancellationToken) {
             let counts = state.counts();
             pause += PAUSE_PER_ITEM * (counts.forums + counts.sessions + state.sites().len()) as u32;
             let stored = spawn_blocking(move || {
+                store_key(&state, &dir)?;
                 let notes = SiteNotes::of(&state, group);
                 let guests = notes.guests.iter().map(|guest| guest.id.clone()).collect();
                 notes.store(&dir).map(|()| guests)
@@ -279,7 +291,7 @@ pub async fn keep(log: &AgreedLog, dir: &Path, stop: &CancellationToken) {
                     noted = None;
                     if logged.is_due(&error.to_string()) {
                         // Operators' log filters know the line by this target.
-                        tracing::warn!(target: "loop_hub::site_notes", %error, "cannot write the file `sites` in the anchor's folder, which a recovery needs");
+                        tracing::warn!(target: "loop_hub::site_notes", %error, "cannot write the file `sites` or `message.key` in the anchor's folder, which a recovery needs");
                     }
                 }
             }

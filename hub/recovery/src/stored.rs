@@ -32,7 +32,7 @@ use crate::{
     log_reader::{self, copy_folder},
     outside::Outside,
     plan::Log,
-    site_notes::SiteNotes,
+    site_notes::{SiteNotes, store_key},
 };
 
 /// What a hub's own files have.
@@ -185,6 +185,7 @@ pub fn install(
     let random = u128::from_be_bytes(outside.io.random_id()) as u64 | 1;
     let [folder_id, group_id] = [ids.0, ids.1].map(|id| if id == 0 { random } else { id });
     SiteNotes::of(state, group_id).store(&new.join(ANCHOR_FOLDER))?;
+    store_key(state, &new.join(ANCHOR_FOLDER))?;
     let node = v1::HubNode { folder_id, group_id, ..config.own_node() };
     let new = ConsensusConfig { data_dir: new.to_owned(), ..config.clone() };
     let runtime = (outside.new_runtime)()?;

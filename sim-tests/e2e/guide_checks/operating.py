@@ -184,11 +184,11 @@ def move_forum_to_volunteer(guides: Guides, system: LocalSystem) -> None:
 
 
 def export_to_atomjump(guides: Guides, shell: Shell) -> None:
-    """Loads the forums of the volunteer's stopped peer into AtomJump's tables."""
+    """Exports the forums of the volunteer's stopped peer, and loads those of a backup into AtomJump's tables."""
     page = "docs/atomjump/import.md"
     shell.run_all(guides.commands(page, "export my-site"))
     shell.run("grep --count INSERT my-site.sql forums/*.sql && rm -r forums")
-    shell.run(guides.one(page, "export --out forums\n"))
+    shell.run(guides.one(page, "hubctl backup forums"))
 
     run_sql(shell, "CREATE DATABASE atomjump")
     run_sql(shell, (REPOSITORY / "peer/src/backend/php/atomjump.sql").read_text(), "atomjump")

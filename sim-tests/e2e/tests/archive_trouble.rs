@@ -191,7 +191,9 @@ async fn the_old_key_brings_back_a_server_that_was_lost_right_after_a_change_of_
     let (mut hub, scrap) = (Installation::standalone().await?, tempfile::tempdir()?);
     let (old_key, mut peer) = (Key::of(&hub).await?, hub.add_volunteer("vera").await?);
     let (folder, ann) = (peer.data_dir(), Person::new(&hub.url, "Ann", 1)?);
-    ann.write("tea", "before").await?;
+    let ben = Person::new(&hub.url, "Ben", 2)?;
+    ben.write("tea", "before").await?;
+    crate::message_key::whisper(&ann, &ben, "tea", "psst").await?;
     settled(&hub, 2).await?;
     hub.kill().await?;
     let group = fs::read_to_string(hub.data_dir().join("group.toml"))?;
@@ -211,7 +213,8 @@ async fn the_old_key_brings_back_a_server_that_was_lost_right_after_a_change_of_
     old_key.recover_from(&mut hub, &folder).await?;
     let new_key = Key::of(&hub).await?;
     settled(&hub, 2).await?;
-    assert_eq!(ann.read("tea").await?.len(), 1);
+    assert_eq!(crate::access::texts(&ben, "tea").await?, ["before", "psst"]);
+    assert!(crate::erasure::files_with(&hub.data_dir().join("anchor"), b"psst").is_empty());
     hub.done(&format!("archive drill --key-file {}", new_key.0.path().display())).await.map(drop)
 }
 

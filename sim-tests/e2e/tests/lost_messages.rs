@@ -33,7 +33,7 @@ pub async fn archive_now(hub: &Installation, peer: &Installation) -> Result<Temp
 }
 
 /// Writes elsewhere until the log has dropped its present records, from which a recovery would restore the old rows.
-async fn trim_log(hub: &Installation, writer: &Person) -> Result<()> {
+pub async fn trim_log(hub: &Installation, writer: &Person) -> Result<()> {
     hub.done("bounds set records=100").await?;
     let newest = hub.hubctl("--json status").await?.json()?["newest_task"].as_u64();
     for _ in 0..70 {

@@ -88,7 +88,7 @@ pub struct Kept {
     pub messages: u64,
     /// The record of the log through which it has everything.
     pub record: u64,
-    /// The same for the same rows, whoever has them: `hubctl verify` shows it.
+    /// The digest of the rows as peers store them, which `hubctl verify` shows.
     pub digest: String,
     /// How its messages were verified.
     #[serde(default)]

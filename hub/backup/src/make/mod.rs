@@ -1,6 +1,7 @@
 //! `hubctl backup`: a copy of every forum and file in a folder, made while people write.
 //!
-//! The files of forums are what `loop-peer export` writes and `loop-peer import` reads. Never looks into one.
+//! The files of forums are what `loop-peer export` writes and `loop-peer import` reads. Their private messages are decrypted,
+//! so a backup can be read without the key. It has the key all the same, for a recovery from the folders of peers.
 
 pub mod files;
 pub mod report;
@@ -17,7 +18,9 @@ use std::{
 use data_encoding::HEXLOWER;
 use futures::{StreamExt, TryStreamExt, stream};
 use loop_admin::{Admin, AdminError};
+use loop_atomjump::encryption::MessageKey;
 use loop_net::private_file;
+use loop_peer::{backend::embedded::decrypt_checkpoint_file, message_keys};
 use loop_proto::{
     import_file::{ImportWriter, PEOPLE},
     sites::Scope,
@@ -25,7 +28,7 @@ use loop_proto::{
     v1::{self, import_part::Kind as Part},
 };
 use sha2::{Digest, Sha256};
-use tokio::time::sleep;
+use tokio::{task::spawn_blocking, time::sleep};
 
 use self::{
     files::FileBackup,
@@ -82,7 +85,9 @@ impl NewBackup<'_> {
         // A hub answers this only once it has all that was acknowledged, so no forum below looks unchanged that is not.
         let is_current = !self.without_majority && FileBackup::published(admin, false).await.is_ok();
         let (forums, _) = admin.forums(None, u32::MAX).await?;
-        let mut report = self.copy_forums(admin, &forums, previous.as_ref().filter(|_| is_current)).await?;
+        let key = MessageKey::from_bytes(&patiently(async || admin.exchange_message_key(&[]).await).await?);
+        let mut report =
+            self.copy_forums(admin, &forums, key.as_ref(), previous.as_ref().filter(|_| is_current)).await?;
         // After the copies: no forum is without a password or an image that it got meanwhile, and no number in them is above these.
         let sites = patiently(async || admin.site_entries().await).await?;
         let (accounts, forums) = patiently(async || admin.for_backup().await).await?;
@@ -120,7 +125,9 @@ impl NewBackup<'_> {
             let tombstones = file_of(tombstones.into_iter().map(Part::Tombstones))?;
             let files =
                 [(SESSIONS, &sessions[..]), (TOMBSTONES, &tombstones), (PEOPLE, &people), (INDEX, &index)];
-            self.conclude(&report, files, sums)
+            let key = key.as_ref().map(message_keys::line);
+            let key_file = key.as_ref().map(|line| (message_keys::FILE, line.as_bytes()));
+            self.conclude(&report, key_file.into_iter().chain(files).collect(), sums)
         });
         concluded.map_err(|error| unwritable(self.dir, &error))?;
         Ok(report)
@@ -141,6 +148,7 @@ impl NewBackup<'_> {
         &self,
         admin: &Admin,
         forums: &[v1::ForumInfo],
+        key: Option<&MessageKey>,
         previous: Option<&Previous>,
     ) -> Result<BackupReport, AdminError> {
         let done = (self.progress)("copying forums", forums.len() as u64);
@@ -150,7 +158,7 @@ impl NewBackup<'_> {
                 .and_then(|previous| previous.link_forum(forum.forum_id, forum.newest_record, self.dir));
             let made = match linked {
                 Some(kept) => Ok(Made::Linked(kept)),
-                None => self.keep(admin, forum.forum_id).await,
+                None => self.keep(admin, forum.forum_id, key).await,
             };
             done.add(1);
             made
@@ -176,11 +184,11 @@ impl NewBackup<'_> {
         Ok(report)
     }
 
-    async fn keep(&self, admin: &Admin, forum: u32) -> Result<Made, AdminError> {
+    async fn keep(&self, admin: &Admin, forum: u32, key: Option<&MessageKey>) -> Result<Made, AdminError> {
         let (mut tries, mut damaged) = (0, None);
         let made = loop {
             tries += 1;
-            match self.copy(admin, forum).await {
+            match self.copy(admin, forum, key).await {
                 Ok(kept) if kept.verification == Verification::Damaged && tries < TRIES => {
                     damaged = Some(kept);
                     // Each copy may have damage of its own. If this fails, the next attempt still gets another peer's.
@@ -219,8 +227,9 @@ impl NewBackup<'_> {
         self.dir.join(format!("forum-{forum}.sql.part"))
     }
 
-    async fn copy(&self, admin: &Admin, forum: u32) -> Result<Kept, Trouble> {
-        let mut copy = admin.copy_forum(forum, self.without_majority).await.map_err(Trouble::There)?;
+    async fn copy(&self, admin: &Admin, forum: u32, key: Option<&MessageKey>) -> Result<Kept, Trouble> {
+        let mut copy =
+            admin.open_copy(forum, self.without_majority, key.is_some()).await.map_err(Trouble::There)?;
         let name = format!("forum-{forum}.sql");
         let (part, whole) = (self.part(forum), self.dir.join(&name));
         let here = |error: io::Error| Trouble::Here(unwritable(&part, &error));
@@ -239,27 +248,27 @@ impl NewBackup<'_> {
             hash.update(&data);
             bytes += data.len() as u64;
         };
-        let (header, sha256) = (&copy.header, hash.finalize());
-        if bytes != header.bytes || sha256[..] != header.sha256[..] {
+        if bytes != copy.header.bytes || hash.finalize()[..] != copy.header.sha256[..] {
             let why = "what has come is not what was promised".to_owned();
             return Err(Trouble::There(AdminError::Unfinished(why)));
         }
+        let (header, is_plain) = decrypt_copy(part.clone(), copy.header, key).await.map_err(here)?;
         // The whole folder is synced once, after the images and before the checksums.
         fs::rename(&part, &whole).map_err(here)?;
         Ok(Kept {
             forum,
             file: name,
-            bytes,
-            sha256: HEXLOWER.encode(&sha256[..]),
+            bytes: header.bytes,
+            sha256: HEXLOWER.encode(&header.sha256),
             messages: header.restored.unwrap_or(header.messages),
             record: header.cursor,
             digest: HEXLOWER.encode(&header.digest),
-            verification,
+            verification: if is_plain { verification } else { Verification::Damaged },
         })
     }
 
     /// Writes down what there is. A folder without that is of a backup that was interrupted.
-    fn conclude(&self, report: &BackupReport, files: [(&str, &[u8]); 4], mut sums: String) -> io::Result<()> {
+    fn conclude(&self, report: &BackupReport, files: Vec<(&str, &[u8])>, mut sums: String) -> io::Result<()> {
         let contents = serde_json::to_string_pretty(report)? + "\n";
         sums.extend(report.forums.iter().map(|kept| format!("{}  {}\n", kept.sha256, kept.file)));
         for (name, content) in files.into_iter().chain([(CONTENTS, contents.as_bytes())]) {
@@ -268,6 +277,21 @@ impl NewBackup<'_> {
         }
         private_file::replace(&self.dir.join(SUMS), sums.as_bytes())
     }
+}
+
+/// Decrypts a forum's file. Returns its new header, and whether all of it is plain now. What is damaged stays as the peer has sent it.
+async fn decrypt_copy(
+    file: PathBuf,
+    mut header: v1::CheckpointHeader,
+    key: Option<&MessageKey>,
+) -> io::Result<(v1::CheckpointHeader, bool)> {
+    let Some(key) = key.cloned() else { return Ok((header, true)) };
+    let decrypt = move || match decrypt_checkpoint_file(&file, &mut header, &[key]) {
+        Ok(unreadable) => Ok((header, unreadable == 0)),
+        Err(error) if error.kind() == io::ErrorKind::InvalidData => Ok((header, false)),
+        Err(error) => Err(error),
+    };
+    spawn_blocking(decrypt).await?
 }
 
 /// Compares a copy that fingerprints do not cover with the forum's replicas.

@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, fs, os::unix::fs::DirBuilderExt, path::Path};
 
 use bytes::Bytes;
 use loop_admin::{Admin, AdminError};
+use loop_atomjump::anonymize;
 use loop_proto::v1::{self, fact::Kind as Row, import_part::Kind as Part, site_entry::Value};
 use prost::Message;
 use sha2::{Digest, Sha256};
@@ -127,7 +128,9 @@ fn add(sha: &mut Sha256, message: &impl Message) {
 fn of_any_forum(row: v1::Fact) -> v1::Fact {
     let somebody = |id: Option<u32>| id.filter(|id| *id > 0);
     let kind = row.kind.map(|kind| match kind {
-        Row::MessageStored(row) => {
+        Row::MessageStored(mut row) => {
+            // A restore does this to the messages of an old backup.
+            anonymize::message(&mut row);
             let (author_id, whisper_to_id) = (somebody(row.author_id), somebody(row.whisper_to_id));
             Row::MessageStored(v1::MessageStored { forum_id: 0, author_id, whisper_to_id, ..row })
         }

@@ -12,6 +12,7 @@ use std::{collections::BTreeSet, path::Path, sync::Arc};
 
 use bytes::Bytes;
 use loop_admin::{Admin, AdminError};
+use loop_peer::message_keys;
 use loop_proto::v1;
 use tokio::time::Instant;
 
@@ -25,7 +26,7 @@ use self::{
 use crate::{
     check::{CheckReport, check},
     folder::index::read_index,
-    import::group,
+    import::{group, patiently},
     progress::Progress,
 };
 
@@ -73,13 +74,18 @@ impl Restore<'_> {
         let (damage, intact) = self.find_damage(admin).await?;
         let files = FileRestore::new(admin, self.dir, &index, &damage.lost_files, self.progress).await?;
 
+        // A server that is in use keeps its key, which its own backups have.
+        let is_new = admin.status().await?.forums == 0;
+        if let Some(key) = message_keys::of_folder(self.dir)?.first().filter(|_| is_new) {
+            patiently(true, || admin.exchange_message_key(key.as_bytes())).await?;
+        }
         sender.begin(&backup, withdrawal).await?;
         let (first, is_repeated) = (sender.first_state(), sender.is_repeated());
         // Bounds that the group has had before were changed on purpose.
         let here = if is_own || is_repeated { Vec::new() } else { admin.bounds().await? };
         let (mut before, mut after) = bounds::changes(&backup.bounds, here);
         // A lower bound has room for the backup alone, and cannot be set once more is kept.
-        if admin.status().await?.forums == 0 {
+        if is_new {
             before.append(&mut after);
         }
         let mut refused = bounds::set(admin, before).await?;

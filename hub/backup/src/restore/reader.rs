@@ -12,7 +12,7 @@ use std::{
 use bytes::Bytes;
 use data_encoding::HEXLOWER_PERMISSIVE;
 use loop_admin::AdminError;
-use loop_atomjump::{SUBSCRIPTIONS_MAX, import};
+use loop_atomjump::{SUBSCRIPTIONS_MAX, import, unreadable::is_ciphertext};
 use loop_peer::backend::embedded::read_checkpoint_with_users;
 use loop_proto::{
     ids::ForumKey,
@@ -294,7 +294,9 @@ impl BackupReader {
             emit_rows(key, subscriptions.iter().map(|row| Ok(Row::SubscriptionStored(*row))), emit)?;
             let messages = read_checkpoint_with_users(File::open(file)?).filter_map(|row| match row {
                 Ok(Row::MessageStored(row)) if import::is_shown(&row) => {
-                    let taken = import::sanitized(self.addressed(row));
+                    let row = self.addressed(row);
+                    // Only a damaged copy has a ciphertext. The hubs keep it, and report it.
+                    let taken = if is_ciphertext(&row) { Ok(row) } else { import::sanitized(row) };
                     too_long += u64::from(taken.is_err());
                     Some(Ok(Row::MessageStored(taken.ok()?)))
                 }

@@ -130,6 +130,14 @@ pub enum DataCommand {
     /// The hubs also do this by themselves, once a week. Exit codes: 0 all is intact or was repaired, 1 damage
     /// remains, 6 some copies could not be checked.
     Check,
+    /// Decrypt the private messages that a recovery or an import had no key for
+    ///
+    /// Exit codes: 0 none is left, 1 some need another key or are damaged, 6 some forums could not be read.
+    Decrypt {
+        /// The file `message.key` in a backup of the old server, or in its folder `anchor`
+        #[arg(value_name = "FILE")]
+        key_file: PathBuf,
+    },
     /// Show the hubs' time, or confirm it after a jump
     #[command(subcommand)]
     Clock(ClockCommand),

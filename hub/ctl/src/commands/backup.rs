@@ -1,4 +1,4 @@
-//! `hubctl check`, `backup`, `restore` and `import`: each runs a job of `loop-backup`, and prints its report.
+//! `hubctl check`, `backup`, `restore`, `import` and `decrypt`: each runs a job of `loop-backup`, and prints its report.
 
 use std::{
     io::{Read, Write},
@@ -6,7 +6,7 @@ use std::{
 };
 
 use loop_admin::AdminError;
-use loop_backup::{NewBackup, Restore, check, import};
+use loop_backup::{NewBackup, Restore, check, decrypt, import};
 
 use super::environment::Run;
 use crate::view::progress;
@@ -40,6 +40,17 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
 
     pub(super) async fn import(&mut self, file: &Path) -> Result<(), AdminError> {
         let report = import(&self.admin, file, progress::in_percent(self.is_watched())).await?;
-        self.print(&report)
+        self.print(&report)?;
+        // An import leaves out single messages for no other reason.
+        match report.imported.map_or(0, |totals| totals.messages_left_out) {
+            0 => Ok(()),
+            unreadable => Err(AdminError::Unequal(format!("{unreadable} private messages cannot be read"))),
+        }
+    }
+
+    pub(super) async fn decrypt(&mut self, key_file: &Path) -> Result<(), AdminError> {
+        let report = decrypt(&self.admin, key_file, progress::in_items(self.is_watched())).await?;
+        self.print(&report)?;
+        report.problem().map_or(Ok(()), Err)
     }
 }

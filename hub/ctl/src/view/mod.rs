@@ -15,6 +15,7 @@ mod check;
 mod clock;
 mod confinement;
 mod content;
+mod decrypted;
 mod devices;
 mod doctor;
 mod drain;

@@ -82,11 +82,13 @@ pub(super) async fn read(cx: &AdminContext, path: &str) -> Result<v1::ReadConten
     })
 }
 
-/// An image that was public in a backup goes straight to volunteers, unless its forum is confined here.
+/// An image that was public in a backup goes straight to volunteers, unless its forum is confined or closed here.
 async fn path_of_public_image(cx: &AdminContext, forum_id: u32) -> Result<&'static str, Status> {
     fresh(cx).await?;
     let is_open = cx.log.read(|state| {
-        ForumId::new(forum_id).and_then(|id| state.forum(id)).is_some_and(|forum| !state.is_confined(forum))
+        ForumId::new(forum_id)
+            .and_then(|id| state.forum(id))
+            .is_some_and(|forum| !state.is_confined(forum) && state.is_open_to_all(forum))
     });
     Ok(if is_open { UNNAMED_PUBLIC_PATH } else { UNNAMED_PATH })
 }

@@ -13,8 +13,8 @@ use super::{
     changes::{self, caught_up},
     checks, clock, content,
     context::AdminContext,
-    copies, devices, evidence, import, invitations, join_codes, limits, lists, members, overview, people,
-    plan, projection, realtime, sites, verify,
+    copies, devices, evidence, import, invitations, join_codes, limits, lists, members, message_key,
+    overview, people, plan, projection, realtime, sites, verify,
 };
 
 /// Serves operators.
@@ -79,6 +79,9 @@ dispatch! { |cx, call|
     list_tombstones(ListTombstonesRequest) -> TombstonePage =
         backups::tombstones(for_page(cx, call.get_ref().after.is_none()).await, call.get_ref().after);
     note_backup(NoteBackupRequest) -> NoteBackupReply = backups::note(cx).await?;
+    exchange_message_key(MessageKeyRequest) -> MessageKeyReply =
+        message_key::exchange(cx, call.into_inner()).await?;
+    decrypt_messages(DecryptRequest) -> DecryptReply = message_key::decrypt(cx, call.into_inner()).await?;
     manage_archive(ArchiveRequest) -> ArchiveReply = archive::manage(cx, &call).await?;
     manage_devices(DevicesRequest) -> DevicesReply = devices::manage(cx, call.into_inner()).await?;
     list_held_back(ListHeldBackRequest) -> ListHeldBackReply = limits::list(cx, call.get_ref());
@@ -150,7 +153,7 @@ dispatch! { |cx, call|
     }
 
     async fn copy_forum(&self, request: Request<v1::CopyForumRequest>) -> Answer<CopyStream> {
-        copies::copy(&self.cx, request.into_inner()).await
+        copies::copy(&self.cx, request).await
     }
 
     async fn upload_content(

@@ -36,6 +36,7 @@ pub fn add_rows(backup: &Backup, merge: &mut Merge<'_>, is_own: bool) -> Result<
         ensure!(hash_of(path).with_context(damaged)? == *sha256, damaged());
         let mut source = Source {
             cursor: *record,
+            is_replica: false,
             has_all_messages: true,
             has_all_subscriptions: true,
             forums: Default::default(),

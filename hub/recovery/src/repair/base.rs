@@ -19,6 +19,7 @@ use super::{
     absence::Absence,
     backup::TemporaryHub,
     forward::{Changes, Forward},
+    keys::Keys,
     sites,
 };
 use crate::{
@@ -50,6 +51,7 @@ pub struct Sources<'a> {
     pub peers: &'a [Salvage],
     /// The notes beside these databases, the newest first.
     pub notes: &'a [SiteNotes],
+    pub keys: Keys,
 }
 
 /// The state to continue from.
@@ -116,6 +118,9 @@ impl<'a> Sources<'a> {
         };
         if plan == Plan::Keep {
             return Ok(base);
+        }
+        if base.restored.is_some() || base.state.message_key().is_none() {
+            self.keys.hand_to(&mut base.state)?;
         }
         report.lost(match since_ms {
             Some(ms) => format!("changes to {ONLY_IN_LOG} after {}", dates::utc(ms)),
@@ -210,6 +215,8 @@ impl<'a> Sources<'a> {
             saved_at_ms: Some(saved.at_ms).filter(|at_ms| *at_ms > 0),
             now_ms: Io::system().now_ms(),
             absence,
+            keys: &self.keys.all,
+            own_database: self.database,
             keeps_records: *must_skip_records,
             changes: Changes::default(),
         };
@@ -265,6 +272,20 @@ fn lost_elsewhere(forums: usize, images: usize, is_saved: bool) -> String {
 fn report_changes(changes: &Changes, report: &mut Report) {
     if !changes.unaddressed.is_empty() {
         report.lost(format!("private messages to users who never existed: {}", listed(&changes.unaddressed)));
+    }
+    if changes.placeholders > 0 {
+        report.lost(format!(
+            "the texts of {}, which no key here decrypts. They are kept: `hubctl decrypt` brings them back with the file \
+             `message.key` of a backup, or of the old server's folder `anchor`",
+            counted(changes.placeholders, "private message")
+        ));
+    }
+    if !changes.unkept.is_empty() {
+        report.lost(format!(
+            "the newest texts of {}, which no key here decrypts: {}. Only the old folders have them, so keep those",
+            counted(changes.unkept.len(), "private message"),
+            listed(&changes.unkept)
+        ));
     }
     if changes.is_inbox_full {
         report.lost(

@@ -6,7 +6,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context, Result, ensure};
-use loop_atomjump::import::is_shown;
+use loop_atomjump::{
+    anonymize,
+    encryption::{MessageKey, has_recipient, is_encrypted},
+    import::is_shown,
+    unreadable::{ciphertext_in, decrypt_with, has_other_readers, placeholder},
+};
 use loop_peer::backend::embedded::Salvage;
 use loop_proto::{
     ids::{ForumId, ForumKey, PeerId},
@@ -43,6 +48,10 @@ pub struct Forward<'a> {
     pub saved_at_ms: Option<u64>,
     pub now_ms: u64,
     pub absence: Absence<'a>,
+    /// The keys with which the databases' private messages are decrypted.
+    pub keys: &'a [MessageKey],
+    /// The anchor's database. Any other may be a volunteer's, who must not get a ciphertext shown to other readers.
+    pub own_database: &'a Salvage,
     /// There is no database, and the anchor's new one is made from the state's records.
     pub keeps_records: bool,
     pub changes: Changes,
@@ -61,15 +70,29 @@ pub struct Changes {
     pub erased: usize,
     /// Messages that the state refuses, because a later user would get the id of their recipient.
     pub unaddressed: Vec<u32>,
+    /// How many messages do not decrypt, and are kept in placeholders.
+    pub placeholders: usize,
+    /// Other messages that do not decrypt. The state keeps an earlier version of them, or no placeholder can hold them.
+    pub unkept: Vec<u32>,
     pub is_inbox_full: bool,
     /// The images that added messages show.
     pub images: Vec<(UploadName, v1::NamingMessage)>,
+}
+
+/// The messages that the databases have had so far.
+#[derive(Default)]
+struct Seen {
+    ids: BTreeSet<u32>,
+    /// Those that do not decrypt.
+    unreadable: BTreeMap<u32, (ForumId, v1::MessageStored)>,
 }
 
 /// What one pass over a database finds besides messages.
 #[derive(Default)]
 struct Survey {
     forums: BTreeMap<ForumKey, v1::ForumStored>,
+    /// For each forum, the messages that are encrypted without having a recipient. It was closed to strangers when they were written.
+    of_closed_forums: BTreeMap<u32, Vec<u32>>,
     erased_users: Vec<u32>,
     last_message: u32,
     last_user: u32,
@@ -93,6 +116,9 @@ impl Survey {
                     }
                 }
                 Row::MessageStored(row) => {
+                    if is_shown(&row) && is_encrypted(&row) && !has_recipient(&row) {
+                        found.of_closed_forums.entry(row.forum_id).or_default().push(row.id);
+                    }
                     found.last_message = found.last_message.max(row.id);
                     found.last_user = found.last_user.max(row.author_id.unwrap_or(0));
                 }
@@ -118,9 +144,16 @@ impl Forward<'_> {
         let unseen_since_ms = self.saved_at_ms.filter(|_| self.absence != Absence::Deleted);
         self.state.skip_lost_ids(unseen_since_ms.unwrap_or(self.now_ms), self.now_ms);
 
-        // Sites come first, for they decide about the images and conversations of messages.
+        // Sites and passwords come first, for they decide about the encryption, images and conversations of messages.
         sites::align(self.state, notes, &outside, report)?;
-        let (mut settled, mut seen) = (BTreeSet::new(), BTreeSet::new());
+        for (database, survey) in databases.iter().zip(&surveys) {
+            if database.path != self.own_database.path {
+                self.note_closed_forums(survey);
+            }
+        }
+        self.lock_forums()?;
+        let mut settled = BTreeSet::new();
+        let mut seen = Seen::default();
         for (database, survey) in databases.iter().zip(&surveys) {
             let wanted = survey.forums.iter().filter(|(key, _)| !settled.contains(*key));
             let ids =
@@ -128,22 +161,42 @@ impl Forward<'_> {
             self.messages(database, &ids, &mut seen)?;
             settled.extend(survey.forums.keys().copied().filter(|_| database.damage.is_none()));
         }
+        self.unreadable_messages(databases, seen.unreadable)?;
         for user in surveys.iter().flat_map(|survey| &survey.erased_users) {
             self.changes.erased += usize::from(self.erase(*user)?);
         }
+        Ok(self.changes)
+    }
 
+    /// Locks the open forums that would get a message from a closed one, whatever the database says about names and passwords.
+    fn note_closed_forums(&mut self, survey: &Survey) {
+        for (key, row) in &survey.forums {
+            let forum = self.state.forum_by_key(*key).and_then(|id| self.state.forum(id));
+            let Some((forum, ids)) = forum.zip(survey.of_closed_forums.get(&row.id)) else { continue };
+            if self.state.is_open_to_all(forum) && !ids.iter().all(|id| self.has_fingerprint(forum.id, *id)) {
+                self.changes.locked.push(forum.id);
+            }
+        }
+    }
+
+    fn has_fingerprint(&self, forum: ForumId, id: u32) -> bool {
+        self.state.known_messages(forum).is_some_and(|known| known.with_ids(id..=id).next().is_some())
+    }
+
+    fn lock_forums(&mut self) -> Result<()> {
         // A desk lets only the visitor and the team in, so a password would keep no stranger out.
         let (state, sites) = (&*self.state, self.state.sites());
         let site_of = |forum| sites.of_forum(state.forum(forum)?.key);
         self.changes.locked.retain(|forum| !site_of(*forum).is_some_and(|site| sites.is_desk(site)));
         self.changes.locked.sort_unstable();
+        self.changes.locked.dedup();
         for forum in &self.changes.locked {
             set_password(self.state, *forum, LOST_PASSWORD)?;
             if !self.keeps_records {
                 self.state.skip_records(0);
             }
         }
-        Ok(self.changes)
+        Ok(())
     }
 
     /// Skips the ids of messages and users that any source shows.
@@ -285,39 +338,41 @@ impl Forward<'_> {
     }
 
     /// `seen` are the messages that more advanced databases had.
-    fn messages(
-        &mut self,
-        database: &Salvage,
-        ids: &BTreeMap<u32, ForumId>,
-        seen: &mut BTreeSet<u32>,
-    ) -> Result<()> {
+    fn messages(&mut self, database: &Salvage, ids: &BTreeMap<u32, ForumId>, seen: &mut Seen) -> Result<()> {
         let known: BTreeMap<ForumId, KnownMessages> =
             ids.values().filter_map(|forum| Some((*forum, self.state.known_messages(*forum)?))).collect();
         let of_forum = |(forum, known): (&ForumId, &KnownMessages)| {
             known.messages().map(|message| (message.id, (*forum, *message))).collect::<Vec<_>>()
         };
         let mut unseen: BTreeMap<u32, (ForumId, Fingerprint)> =
-            known.iter().flat_map(of_forum).filter(|(id, _)| !seen.contains(id)).collect();
+            known.iter().flat_map(of_forum).filter(|(id, _)| !seen.ids.contains(id)).collect();
         let (mut batch, mut bytes) = (BTreeMap::<ForumId, Vec<_>>::new(), 0);
         database.each_row(|row| {
-            let Row::MessageStored(row) = row else { return Ok(()) };
-            let Some(&forum) = ids.get(&row.forum_id).filter(|_| row.active && seen.insert(row.id)) else {
+            let Row::MessageStored(mut row) = row else { return Ok(()) };
+            let Some(&forum) = ids.get(&row.forum_id).filter(|_| row.active && seen.ids.insert(row.id))
+            else {
                 return Ok(());
             };
+            // The state must learn of it if the forum was encrypted in the lost time.
+            let expected = self
+                .state
+                .forum(forum)
+                .map(|forum| self.state.rows_ever_encrypted(forum))
+                .unwrap_or_default();
+            let has_known_form = !is_encrypted(&row) || expected.covers(&row);
+            if !self.decrypt(database, &mut row) && is_shown(&row) {
+                unseen.remove(&row.id);
+                seen.unreadable.insert(row.id, (forum, row));
+                return Ok(());
+            }
             let now = known.get(&forum).map(|known| (forum, known.fingerprint(&row)));
-            let is_unchanged = now.is_some() && unseen.get(&row.id) == now.as_ref();
+            let is_unchanged = has_known_form && now.is_some() && unseen.get(&row.id) == now.as_ref();
             if is_unchanged || is_shown(&row) {
                 unseen.remove(&row.id);
             }
-            if is_unchanged || !is_shown(&row) {
+            if is_unchanged || !is_shown(&row) || !self.admit(forum, &row) {
                 return Ok(());
             }
-            if row.whisper_to_id.is_some_and(|user| u64::from(user) >= self.state.ids().user) {
-                self.changes.unaddressed.push(row.id);
-                return Ok(());
-            }
-            let naming = v1::NamingMessage { message_id: row.id, forum_id: forum.get() };
-            self.changes.images.extend(UploadName::all_in(&row.text).into_iter().map(|name| (name, naming)));
             let size = prost::Message::encoded_len(&row) + ROW_HEAD_BYTES;
             if bytes + size > ROWS_BYTES_MAX {
                 bytes = 0;
@@ -338,6 +393,77 @@ impl Forward<'_> {
         deleted.into_iter().try_for_each(|(forum, ids)| {
             remove_messages(self.state, forum, &ids).map(|()| self.state.skip_records(0))
         })
+    }
+
+    /// Makes a row what hubs would store, and returns false if it stays encrypted or may be forged.
+    fn decrypt(&self, database: &Salvage, row: &mut v1::MessageStored) -> bool {
+        if database.path != self.own_database.path && has_other_readers(row) {
+            return false;
+        }
+        let is_plain = decrypt_with(self.keys, row).is_ok();
+        if is_plain && self.state.message_key().is_some() {
+            anonymize::message(row);
+        }
+        is_plain
+    }
+
+    /// Notes the images of a message that is to be stored, or that the state would refuse it.
+    fn admit(&mut self, forum: ForumId, row: &v1::MessageStored) -> bool {
+        if row.whisper_to_id.is_some_and(|user| u64::from(user) >= self.state.ids().user) {
+            self.changes.unaddressed.push(row.id);
+            return false;
+        }
+        let naming = v1::NamingMessage { message_id: row.id, forum_id: forum.get() };
+        self.changes.images.extend(UploadName::all_in(&row.text).into_iter().map(|name| (name, naming)));
+        true
+    }
+
+    /// Takes each message that does not decrypt from another database, or else stores a placeholder.
+    fn unreadable_messages(
+        &mut self,
+        databases: &[&Salvage],
+        mut unreadable: BTreeMap<u32, (ForumId, v1::MessageStored)>,
+    ) -> Result<()> {
+        for database in databases {
+            if unreadable.is_empty() {
+                break;
+            }
+            database.each_row(|row| {
+                if let Row::MessageStored(mut row) = row
+                    && unreadable.get(&row.id).is_some_and(|(_, first)| first.forum_id == row.forum_id)
+                    && is_shown(&row)
+                    && self.decrypt(database, &mut row)
+                    && let Some((forum, _)) = unreadable.remove(&row.id)
+                {
+                    self.store_message(forum, row)?;
+                }
+                anyhow::Ok(())
+            })?;
+        }
+
+        for (id, (forum, row)) in unreadable {
+            // A backup or another copy may have the version that the state knows. But a state without a key is from before all
+            // copies were encrypted.
+            if self.state.message_key().is_some() && self.has_fingerprint(forum, id) {
+                self.changes.unkept.push(id);
+                continue;
+            }
+            let row = placeholder(row);
+            if ciphertext_in(&row).is_some() {
+                self.changes.placeholders += 1;
+            } else {
+                self.changes.unkept.push(id);
+            }
+            self.store_message(forum, row)?;
+        }
+        Ok(())
+    }
+
+    fn store_message(&mut self, forum: ForumId, row: v1::MessageStored) -> Result<()> {
+        if !self.admit(forum, &row) {
+            return Ok(());
+        }
+        self.store_messages(forum, vec![v1::MessageStored { forum_id: forum.get(), ..row }])
     }
 
     /// Repeats an erasure that the state does not know, and returns whether the user had an account. The hub finishes the job when it

@@ -6,6 +6,7 @@ mod base;
 mod check;
 mod examine;
 mod forward;
+mod keys;
 mod sites;
 
 use std::path::{Path, PathBuf};
@@ -17,6 +18,7 @@ use loop_net::{io::Io, paths};
 use loop_peer::{
     backend::embedded::{Rebuild, Salvage, is_in_use},
     identity::{Identity, PeerSecret},
+    message_keys,
 };
 use loop_proto::{
     hub_folder::{ANCHOR_FOLDER, FORMAT_FILE, RECOVERY_FOLDER},
@@ -29,6 +31,7 @@ pub use self::{backup::TemporaryHub, check::check};
 use self::{
     base::{Base, Sources},
     examine::{Examined, identity_of},
+    keys::Keys,
 };
 use crate::{
     advice::{is_alone, remedy},
@@ -139,6 +142,12 @@ fn prepare(
         database: &database,
         peers: &peers,
         notes: &notes,
+        keys: Keys::find(
+            &stored.state,
+            &config.hub.data_dir.join(ANCHOR_FOLDER),
+            backup.as_ref(),
+            &request.peers,
+        )?,
     };
     let mut base = sources.base(plan, &stored, &mut report)?;
     rebuild_anchor(&sources, &mut base, request, &work.new.join(ANCHOR_FOLDER), &mut report)?;
@@ -182,7 +191,17 @@ fn rebuild_anchor(
     report: &mut Report,
 ) -> Result<()> {
     let old = sources.config.hub.data_dir.join(ANCHOR_FOLDER);
-    let Outcome { missing, uncertain, .. } = rebuild_database(sources, base, &old, new)?;
+    let Outcome { missing, uncertain, guessed, .. } = rebuild_database(sources, base, &old, new)?;
+    sources.keys.all.iter().try_for_each(|key| message_keys::remember(new, key))?;
+    // Only after an unbroken log do the other replicas keep their copies, which must then equal the anchor's.
+    let is_log_whole = base.later.is_empty() && base.restored.is_none() && !base.must_skip_records;
+    if is_log_whole
+        && guessed.into_iter().try_for_each(|row| commands::repair_message(&mut base.state, row)).is_err()
+    {
+        report.note(
+            "some copies may differ in which messages are encrypted: `hubctl check` names them".to_owned(),
+        );
+    }
     let Base { state, anchor, restored, .. } = base;
     let own: Vec<PathBuf> = [old.as_path()]
         .into_iter()
@@ -231,6 +250,7 @@ fn rebuild_anchor(
 fn rebuild_database(sources: &Sources<'_>, base: &mut Base<'_>, old: &Path, new: &Path) -> Result<Outcome> {
     let out = Rebuild::begin(new)?;
     let mut merge = Merge::new(&base.state, base.anchor, Some(&out));
+    merge.add_keys(&sources.keys.all);
     let current: Vec<&Salvage> = base.later.iter().copied().chain(&base.restored).collect();
     current.iter().try_for_each(|database| merge.add_current(database))?;
     // An older database may be the only one that has a forum.

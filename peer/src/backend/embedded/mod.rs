@@ -32,7 +32,8 @@ use super::{
 };
 pub use checkpoint::{
     ForHubs, ImportFailure, ImportOptions, ImportOutcome, ImportReport, Imported, LeftOut, People,
-    TextEncoding, UnknownEncoding, WatchImport, read_checkpoint, read_checkpoint_with_users, read_directory,
+    TextEncoding, UnknownEncoding, WatchImport, decrypt_checkpoint, decrypt_checkpoint_file, read_checkpoint,
+    read_checkpoint_with_users, read_directory,
 };
 pub(crate) use checkpoint::{NO_ROOM, export_rows};
 use directory::Directory;

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use loop_atomjump::encryption::MessageKey;
 use loop_proto::{ids::ForumKey, sites::Scope, v1};
 
 use super::{
@@ -15,7 +16,7 @@ use super::{
     },
     accounts::open_account,
     archive,
-    decision::{Decided, Decision, full},
+    decision::{Decided, Decision, full, rejection},
     import::{set_ids_apart, store_rows, store_sessions},
 };
 
@@ -74,6 +75,13 @@ pub(super) fn decide(state: &HubState, step: BackupStep) -> Decided {
             Ok(Decision::done(finished.chain([ended]).collect()))
         }
     }
+}
+
+/// A new server goes on with a backup's key, so that old backups can decrypt what its peers will store. Any other keeps its own.
+pub(super) fn adopt_message_key(state: &HubState, key: &[u8]) -> Decided {
+    let key = MessageKey::from_bytes(key).ok_or_else(|| rejection(v1::RejectionCode::Malformed, 0, 0))?;
+    let changes = if state.has_ciphertext() { Vec::new() } else { vec![Change::MessageKeyAdopted(key)] };
+    Ok(Decision::done(changes))
 }
 
 fn restore_sessions(state: &HubState, StoreSessions(mut given): StoreSessions) -> Decided {

@@ -68,6 +68,10 @@ impl World {
             .collect::<Result<_>>()?;
         let guests = NAMES.iter().map(|name| Person::new(&hub.url, name, 2)).collect::<Result<_>>()?;
         owner.act(&desk, "", json!({"configure": {"name": "Tea", "allow_floods": true}})).await?;
+        // Only a desk that is not confined has its messages encrypted.
+        if seed % 2 == 1 {
+            hub.done(&format!("confine site {desk} --off")).await?;
+        }
         let (sites, backups, folder) = (Default::default(), Vec::new(), tempfile::tempdir()?);
         Ok(Self {
             hub,

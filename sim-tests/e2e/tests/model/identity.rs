@@ -232,10 +232,15 @@ pub async fn run(seed: u64, steps: usize) -> Result<()> {
     }
 
     world.hub.done("erase wait").await?;
+    let decrypted = super::ciphertexts::decrypt_all(&world.hub, None)?;
     let kept = world.talks.iter().filter_map(|talk| talk.texts.last()).map(|text| (text, true));
     for (text, is_kept) in world.erased.iter().map(|text| (text, false)).chain(kept) {
         let files = files_with(&world.hub.data_dir(), text.as_bytes());
-        ensure!(files.is_empty() != is_kept, "{text} is in {files:?}");
+        let is_in_ciphertext = decrypted.contains(text.as_str());
+        ensure!(
+            (is_in_ciphertext || !files.is_empty()) == is_kept,
+            "{text} is in {files:?}; in a ciphertext: {is_in_ciphertext}"
+        );
     }
     Ok(())
 }

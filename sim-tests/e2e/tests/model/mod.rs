@@ -4,6 +4,7 @@
 //! `MODEL_STEPS=1000` run other and longer sequences.
 
 mod actions;
+mod ciphertexts;
 mod continuity;
 mod identity;
 mod loss;

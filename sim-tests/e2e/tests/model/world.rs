@@ -11,7 +11,10 @@ use loop_sim_tests::{
 use rand::{RngExt, SeedableRng, rngs::StdRng, seq::IndexedRandom};
 use serde_json::{Value, json};
 
-use super::reference::{Kind, LISTED, Model, OWNER, Someone, Who, line};
+use super::{
+    ciphertexts::decrypt_all,
+    reference::{Kind, LISTED, Model, OWNER, Someone, To, Who, line},
+};
 use crate::{erasure::files_with, sink::Sink, sites::token};
 
 pub struct World {
@@ -268,7 +271,17 @@ impl World {
             let files = search(bytes);
             ensure!(files.is_empty() != is_kept, "{what} is in {files:?}");
         }
-        for kept in self.model.messages.iter().take(3) {
+        let decrypted = decrypt_all(&self.hub, self.volunteer.as_ref())?;
+        for marker in self.deleted_markers() {
+            ensure!(!decrypted.contains(marker), "{marker} is in a ciphertext");
+        }
+
+        let (public, private): (Vec<_>, Vec<_>) =
+            self.model.messages.iter().partition(|message| message.to == To::Everybody);
+        for kept in private {
+            ensure!(decrypted.contains(&kept.text), "no ciphertext has {kept:?}");
+        }
+        for kept in public.into_iter().take(3) {
             ensure!(!search(kept.text.as_bytes()).is_empty(), "the search does not find {kept:?}");
         }
         Ok(())

@@ -3,6 +3,7 @@
 //! Nothing is kept here between two pieces: what has to be known for the next one, the caller brings along. So any hub can go on, and a
 //! piece whose answer was lost may come again.
 
+mod ciphertexts;
 mod erased;
 mod forums;
 mod id_ranges;
@@ -77,7 +78,7 @@ pub(super) async fn import(cx: &AdminContext, asked: v1::ImportRequest) -> Resul
         Part::Head(head) => import.head(head).await?,
         Part::Rows(rows) => {
             let_peers_catch_up(cx).await;
-            import.rows(rows).await?
+            import.peers_rows(rows).await?
         }
         Part::Account(account) => import.account(account).await?,
         Part::Forum(forum) => import.forum(forum).await?,

@@ -40,6 +40,10 @@ pub(super) struct Import<'a> {
 /// What was left out, and why.
 pub(super) type LeftOut = Option<String>;
 
+pub(super) fn both(one: LeftOut, other: LeftOut) -> LeftOut {
+    one.into_iter().chain(other).reduce(|one, other| format!("{one}; {other}"))
+}
+
 impl Import<'_> {
     pub fn erased(&self) -> Erased {
         let own = self.cx.log.group_id();

@@ -5,7 +5,12 @@
 
 use std::collections::BTreeSet;
 
-use loop_atomjump::import::{is_shown, sanitized};
+use loop_atomjump::{
+    anonymize,
+    encryption::{decrypt, has_recipient, is_encrypted},
+    import::{is_shown, sanitized},
+    unreadable::ciphertext_in,
+};
 use loop_proto::{
     ids::{ForumId, ForumKey, PeerId},
     sites::Scope,
@@ -20,7 +25,7 @@ use tonic::Status;
 
 use super::{
     super::{changes::fresh, context::AdminContext},
-    piece::{Import, LeftOut},
+    piece::{Import, LeftOut, both},
 };
 
 /// Where a saved forum's messages go.
@@ -83,10 +88,6 @@ pub(in crate::admin) fn lacks_saved_messages(state: &HubState, summary: &v1::Rec
     })
 }
 
-fn both(one: LeftOut, other: LeftOut) -> LeftOut {
-    one.into_iter().chain(other).reduce(|one, other| format!("{one}; {other}"))
-}
-
 /// The state in which a backup of this server is merged, with all ids that have been given out.
 fn own_backup(cx: &AdminContext, state: &HubState) -> v1::ImportState {
     let last = |next: u64| u32::try_from(next - 1).unwrap_or(u32::MAX);
@@ -113,17 +114,19 @@ impl Import<'_> {
         saved: Saved,
         messages: Vec<v1::MessageStored>,
     ) -> Result<LeftOut, Status> {
-        let destination = saved.destination(&state);
+        let destination = saved.destination_of(&state, &messages);
         let sifting = saved.clone();
         // This looks through the fingerprints of all forums.
         let sifted = spawn_blocking(move || sifting.sift(&state, messages)).await;
-        let Sifted { messages, lacking, impossible, has_removed } =
+        let Sifted { messages, lacking, impossible, unreadable, has_removed } =
             sifted.map_err(|error| Status::unavailable(error.to_string()))?;
         let refused = self.withhold(
             impossible,
             saved.row.id,
             "their ids may be in use here, or the hubs cannot tell that the lost server wrote and kept them",
         );
+        let why = "they are damaged, or were encrypted with another key. They stay in the peer's folder";
+        let refused = both(refused, self.withhold(unreadable, saved.row.id, why));
         if has_removed {
             self.notes.push(format!(
                 "messages of f{} stay out that were deleted, or whose authors were erased or banned",
@@ -189,6 +192,8 @@ struct Sifted {
     lacking: usize,
     /// How many others were refused for their ids or their size.
     impossible: usize,
+    /// How many others do not decrypt. They get no placeholder, because another peer may have saved them intact.
+    unreadable: usize,
     /// Whether others stay out on purpose.
     has_removed: bool,
 }
@@ -237,6 +242,34 @@ impl Saved {
     /// Tombstones under this key note the old and the new id of a reopened forum. They outlast it, so it is reopened only once.
     fn notes_key(&self) -> ForumKey {
         ForumKey(u128::from(of_forum(self.key) ^ self.recovery.epoch).to_be_bytes())
+    }
+
+    /// A ciphertext without a recipient proves that the forum was closed to strangers, whatever the peer says about its password.
+    fn destination_of(&self, state: &HubState, messages: &[v1::MessageStored]) -> Destination {
+        let was_closed = |row: &v1::MessageStored| {
+            is_encrypted(row) && !has_recipient(row) && is_shown(row) && self.is_lacking(state, row)
+        };
+        let is_open = |id| state.forum(id).is_some_and(|forum| state.is_open_to_all(forum));
+        match self.destination(state) {
+            Destination::Existing(id)
+                if !self.request.is_public && is_open(id) && messages.iter().any(was_closed) =>
+            {
+                Destination::Withheld(format!(
+                    "they were written while the forum was closed to strangers. Close it again. If everybody may see them, add `--public f{}`",
+                    self.row.id
+                ))
+            }
+            destination => destination,
+        }
+    }
+
+    /// Decrypts a message, and returns whether that worked. Hubs have encrypted every placeholder that a volunteer has, so one in plain
+    /// could give another message's ciphertext a new recipient.
+    fn decrypt(&self, state: &HubState, row: &mut v1::MessageStored) -> bool {
+        if !is_encrypted(row) {
+            return ciphertext_in(row).is_none();
+        }
+        row.forum_id == self.row.id && decrypt(state.message_key(), row).is_ok()
     }
 
     fn destination(&self, state: &HubState) -> Destination {
@@ -291,7 +324,7 @@ impl Saved {
         let knows_all = known.is_some_and(|known| known.is_complete());
 
         let mut sifted = Sifted::default();
-        for row in messages.into_iter().filter(is_shown) {
+        for mut row in messages.into_iter().filter(is_shown) {
             // A message that the forum has is passed on, because it may repair a copy.
             let is_lacking = !here.contains(&row.id);
             if is_lacking && self.is_removed(state, &row) {
@@ -300,6 +333,11 @@ impl Saved {
                 sifted.impossible += usize::from(row.id <= self.recovery.last_message && !knows_all);
                 continue;
             }
+            if !self.decrypt(state, &mut row) {
+                sifted.unreadable += usize::from(is_lacking);
+                continue;
+            }
+            anonymize::message(&mut row);
             let has_free_id =
                 row.id <= last_free && u64::from(row.id) < next.message && !elsewhere.contains(&row.id);
             let has_users = u64::from(row.author_id.max(row.whisper_to_id).unwrap_or(0)) < next.user;
@@ -337,7 +375,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_later_forum_of_the_same_name_shows_that_the_saved_one_was_deleted() {
+    fn a_later_forum_shows_that_the_saved_one_was_deleted_and_a_ciphertext_that_it_was_closed() {
         let key = ForumKey([7; 16]);
         let peer =
             v1::RegisterPeer { name: "p".into(), secret_hash: vec![1; 32].into(), ..Default::default() };
@@ -361,5 +399,18 @@ mod tests {
         assert!(matches!(destination(here - 1, true), Destination::Deleted));
         assert!(matches!(destination(here + 1, false), Destination::Withheld(_)));
         assert!(matches!(destination(here + 1, true), Destination::Existing(_)));
+
+        // The peer claims that the forum had no password.
+        let saved = Saved {
+            recovery: v1::Recovery::default(),
+            key,
+            row: v1::ForumStored { id: here, ..Default::default() },
+            request: v1::ReclaimRequest { has_same_password: true, ..Default::default() },
+        };
+        let row = v1::MessageStored { id: 11, active: true, text: "psst".into(), ..Default::default() };
+        let mut rows = [loop_atomjump::restored(row)];
+        assert!(matches!(saved.destination_of(&state, &rows), Destination::Existing(_)));
+        loop_atomjump::encryption::MessageKey::new([1; 32]).encrypt(&mut rows[0]);
+        assert!(matches!(saved.destination_of(&state, &rows), Destination::Withheld(_)));
     }
 }

@@ -16,7 +16,7 @@ use tonic::{Code, Status};
 use super::{
     super::{changes::fresh, checks::if_readable},
     erased::Erased,
-    piece::{Import, LeftOut, owner_of},
+    piece::{Import, LeftOut, both, owner_of},
 };
 
 /// The longest row that hubs show below [`level::COMPLETE_TEXT`].
@@ -103,12 +103,18 @@ impl Import<'_> {
         };
         let messages = count(|row| matches!(row, Row::MessageStored(_)));
         let users = count(|row| matches!(row, Row::UserStored(_)));
-        let (forum_id, rows) = (forum.map_or(0, ForumId::get), self.renumbered(erased, forum, rows)?);
-        let store = v1::StoreRows { forum_id, rows, newest_record: 0 };
-        if self.state.merge.is_some() && self.state.has_end {
-            self.propose(Step::Rows(store), forum).await?;
-        } else {
-            self.propose(Body::StoreRows(store), forum).await?;
+        let forum_id = forum.map_or(0, ForumId::get);
+        let mut rest = self.renumbered(erased, forum, rows)?;
+        // Placeholders are longer than their ciphertexts, so a piece may need several records.
+        let bytes_max = self.cx.log.read(|state| state.bounds().facts_bytes_max);
+        while !rest.is_empty() {
+            let rows = take_record(&mut rest, bytes_max);
+            let store = v1::StoreRows { forum_id, rows, newest_record: 0 };
+            if self.state.merge.is_some() && self.state.has_end {
+                self.propose(Step::Rows(store), forum).await?;
+            } else {
+                self.propose(Body::StoreRows(store), forum).await?;
+            }
         }
         let totals = self.totals();
         (totals.messages, totals.users) = (totals.messages + messages, totals.users + users);
@@ -163,8 +169,7 @@ impl Import<'_> {
         self.store(erased, Some(forum), rows).await?;
         let why = format!("{obstacle}. To get them back, close the forum and restore again");
         let revised = if self.state.is_later { self.count_revised(erased, &target, present)? } else { 0 };
-        let both = [self.leave_out(forum, left_out, &why), self.leave_out(forum, revised, REVISED)];
-        Ok(both.into_iter().flatten().reduce(|one, next| format!("{one}; {next}")))
+        Ok(both(self.leave_out(forum, left_out, &why), self.leave_out(forum, revised, REVISED)))
     }
 
     /// How many of these messages have edits or reactions that the forum lacks.
@@ -312,6 +317,31 @@ async fn held(
     Ok(None)
 }
 
+/// Takes as many of the first rows as fit into a record, and at least one.
+fn take_record(rows: &mut Vec<v1::Fact>, bytes_max: u64) -> Vec<v1::Fact> {
+    let mut bytes = 0;
+    let fits = |row: &&v1::Fact| {
+        bytes += prost::encoding::message::encoded_len(1, *row) as u64;
+        bytes <= bytes_max
+    };
+    let count = rows.iter().take_while(fits).count();
+    rows.drain(..count.max(1)).collect()
+}
+
 fn into_message(row: v1::Fact) -> Option<v1::MessageStored> {
     if let Some(Row::MessageStored(row)) = row.kind { Some(row) } else { None }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_record_is_filled_to_its_last_byte() {
+        let row = v1::MessageStored { text: "x".repeat(200), ..Default::default() };
+        let rows = vec![v1::Fact { kind: Some(Row::MessageStored(row)) }; 3];
+        let bytes = v1::Facts { facts: rows.clone() }.encoded_len() as u64;
+        let taken = [bytes, bytes - 1, 0].map(|bytes_max| take_record(&mut rows.clone(), bytes_max).len());
+        assert_eq!(taken, [3, 2, 1]);
+    }
 }

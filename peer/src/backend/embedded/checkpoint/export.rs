@@ -73,25 +73,40 @@ pub fn export_rows(
     cursor: u64,
     rows: impl Iterator<Item = Result<Kind, BackendError>>,
 ) -> Result<u64, BackendError> {
-    let write = |sql: &mut Sql<'_>| {
-        for row in rows {
-            let row = row?;
-            match &row {
-                Kind::ForumStored(forum) => sql.forum(forum)?,
-                Kind::SubscriptionStored(subscription) => sql.subscription(subscription)?,
-                Kind::MessageStored(message) => sql.message(message)?,
-                Kind::UserStored(user) => {
-                    // A forum's digest does not cover its users.
-                    sql.user(user)?;
-                    continue;
-                }
-                _ => continue,
+    Ok(write_file(file, forum, cursor, &|_| {}, |sql| write_each(sql, rows))?.bytes)
+}
+
+/// Writes such rows into a file that is open, and may have no name.
+pub fn export_rows_into(
+    out: File,
+    forum: u32,
+    cursor: u64,
+    rows: impl Iterator<Item = Result<Kind, BackendError>>,
+) -> Result<v1::CheckpointHeader, BackendError> {
+    let mut sql = Sql::new(Path::new("a forum's copy"), out, &|_| {});
+    write_all(&mut sql, forum, cursor, |sql| write_each(sql, rows))
+}
+
+fn write_each(
+    sql: &mut Sql<'_>,
+    rows: impl Iterator<Item = Result<Kind, BackendError>>,
+) -> Result<(), BackendError> {
+    for row in rows {
+        let row = row?;
+        match &row {
+            Kind::ForumStored(forum) => sql.forum(forum)?,
+            Kind::SubscriptionStored(subscription) => sql.subscription(subscription)?,
+            Kind::MessageStored(message) => sql.message(message)?,
+            Kind::UserStored(user) => {
+                // A forum's digest does not cover its users.
+                sql.user(user)?;
+                continue;
             }
-            sql.digester.add(row);
+            _ => continue,
         }
-        Ok(())
-    };
-    Ok(write_file(file, forum, cursor, &|_| {}, write)?.bytes)
+        sql.digester.add(row);
+    }
+    Ok(())
 }
 
 fn write_file(

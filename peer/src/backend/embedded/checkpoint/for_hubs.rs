@@ -12,7 +12,13 @@ use std::{
 
 use bytes::Bytes;
 use data_encoding::HEXLOWER_PERMISSIVE;
-use loop_atomjump::{SUBSCRIPTIONS_MAX, email, import, new_rows::TITLE_CHARS_MAX};
+use loop_atomjump::{
+    SUBSCRIPTIONS_MAX, email,
+    encryption::{MessageKey, has_recipient},
+    import,
+    new_rows::TITLE_CHARS_MAX,
+    unreadable::{decrypt_with, is_ciphertext},
+};
 use loop_proto::{
     ids::{ForumId, ForumKey},
     import_file::{ImportWriter, LOST_PASSWORD, ROWS_BYTES_MAX},
@@ -38,6 +44,10 @@ const CUT: &str = "only the end of their title or subscribers' domain, which is 
 /// Why a forum is closed.
 const LOCKED: &str = "only their password, if they have one: it is not known here, so they are closed. `hubctl forum owner` \
                       names an owner, who can open them";
+
+/// Why a message stays encrypted.
+const ENCRYPTED: &str = "only their plain text, because no key here decrypts it. They are in the file, and hubs need their key to \
+                         show them. --people takes it from the `message.key` of that backup";
 
 /// What came into a file for hubs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -89,6 +99,9 @@ struct Contents {
     sites: Vec<v1::SiteEntries>,
     /// Whom these name. Some have written nowhere.
     site_users: BTreeSet<u32>,
+    /// The forums that their sites close to strangers.
+    closed: BTreeSet<ForumKey>,
+    keys: Vec<MessageKey>,
     messages: u64,
     /// The lowest and the highest number of a message.
     numbers: Option<(u32, u32)>,
@@ -109,8 +122,15 @@ impl Contents {
             entries.flat_map(v1::SiteEntry::users_mut).map(|user| *user).filter(|user| *user != 0).collect();
         let users =
             people.accounts.iter().map(|account| account.user_id).chain(site_users.iter().copied()).collect();
-        let mut contents =
-            Self { accounts: people.accounts, sites: people.sites, site_users, users, ..Self::default() };
+        let mut contents = Self {
+            closed: people.closed_forums(),
+            keys: people.keys,
+            accounts: people.accounts,
+            sites: people.sites,
+            site_users,
+            users,
+            ..Self::default()
+        };
         // A folder that has followed no hubs was filled from a dump or a backup, which has its passwords.
         let (has_followed_hubs, changed) = (rows.cursor()? > 0, rows.passwords_changed()?);
         for forum in forums {
@@ -127,7 +147,7 @@ impl Contents {
         rows: &Snapshot,
         row: v1::ForumStored,
         known: &BTreeMap<ForumKey, Access>,
-        may_have_password: bool,
+        mut may_have_password: bool,
     ) -> Result<(), BackendError> {
         let key = HEXLOWER_PERMISSIVE.decode(row.passcode.as_bytes()).ok();
         let Some(key) = key.and_then(|key| ForumKey::from_bytes(&key)) else {
@@ -140,7 +160,10 @@ impl Contents {
         };
         let messages = self.messages;
         rows.each_message(row.id, |message| {
-            match import::message(message) {
+            // Such a message was written while strangers could not read the forum.
+            may_have_password |=
+                is_ciphertext(&message) && !has_recipient(&message) && !self.closed.contains(&key);
+            match self.message(message) {
                 Ok(message) => self.count(&message),
                 Err(reason) => self.leave_out(Table::Message, reason, 1),
             }
@@ -168,7 +191,16 @@ impl Contents {
         Ok(())
     }
 
+    /// The message as the file has it, or why it is left out. One that stays encrypted is not changed, so that hubs can decrypt it.
+    fn message(&self, mut row: v1::MessageStored) -> Result<v1::MessageStored, &'static str> {
+        if is_ciphertext(&row) && decrypt_with(&self.keys, &mut row).is_err() {
+            return import::why_useless(&row).map_or(Ok(row), Err);
+        }
+        import::message(row)
+    }
+
     fn count(&mut self, message: &v1::MessageStored) {
+        self.leave_out(Table::Message, ENCRYPTED, u64::from(is_ciphertext(message)));
         self.messages += 1;
         let (first, last) = self.numbers.unwrap_or((message.id, message.id));
         self.numbers = Some((first.min(message.id), last.max(message.id)));
@@ -225,10 +257,13 @@ impl Contents {
             out.key = forum.key.clone();
             let id = forum.row.as_ref().map_or(0, |row| row.id);
             out.part(Part::Forum(forum))?;
+            if ForumKey::from_bytes(&out.key).is_some_and(|key| self.closed.contains(&key)) {
+                out.part(close_to_strangers(out.key.clone()))?;
+            }
             for row in rows.subscriptions(id)?.into_iter().take(SUBSCRIPTIONS_MAX) {
                 out.row(Kind::SubscriptionStored(row))?;
             }
-            rows.each_message(id, |message| match import::message(message) {
+            rows.each_message(id, |message| match self.message(message) {
                 Ok(message) => out.row(Kind::MessageStored(message)),
                 Err(_) => Ok(()),
             })?;
@@ -246,6 +281,18 @@ impl Contents {
         found.left_out = self.left_out.into_iter().map(left).collect();
         Ok(found)
     }
+}
+
+/// Closes a forum until it joins its site at the file's end. Otherwise hubs would give its messages to volunteers in plain.
+fn close_to_strangers(forum_key: Bytes) -> Part {
+    let record = v1::ConfinementRecord { members_only: true, ..Default::default() };
+    let entry = v1::SiteEntry {
+        scope: forum_key,
+        id: Bytes::from_static(&[0; 16]),
+        value: Some(v1::site_entry::Value::Confinement(record)),
+        ..Default::default()
+    };
+    Part::Sites(v1::SiteEntries { entries: vec![entry] })
 }
 
 /// Whether `taken` has less of a text than `whole`, because of a limit.

@@ -2,6 +2,7 @@
 //!
 //! Owns the file's format and what may be in one. Never knows how a file comes from one peer to another.
 
+mod decrypt;
 mod digest;
 mod dump;
 mod export;
@@ -23,6 +24,7 @@ use tokio::sync::oneshot;
 
 use super::{EmbeddedBackend, joining::Invited, store::Change};
 use crate::backend::{BackendError, Digest, InstallError, Progress, Scope};
+pub use decrypt::{decrypt_checkpoint, decrypt_checkpoint_file};
 pub use dump::{ImportOptions, TextEncoding, UnknownEncoding};
 pub(crate) use export::{NO_ROOM, export_rows};
 pub use for_hubs::ForHubs;

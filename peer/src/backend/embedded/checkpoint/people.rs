@@ -1,16 +1,17 @@
 //! What only hubs know of people, as a backup of theirs has it: accounts, whose forums are, sites, and what passwords are compared with.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     fs::File,
     io::{self, BufReader},
     path::Path,
 };
 
+use loop_atomjump::encryption::MessageKey;
 use loop_proto::{
     ids::ForumKey,
     import_file::ImportReader,
-    v1::{self, import_part::Kind as Part},
+    v1::{self, import_part::Kind as Part, site_entry::Value},
 };
 
 /// All of it. Does not print.
@@ -19,6 +20,7 @@ pub struct People {
     pub(super) accounts: Vec<v1::ImportAccount>,
     pub(super) forums: BTreeMap<ForumKey, Access>,
     pub(super) sites: Vec<v1::SiteEntries>,
+    pub(super) keys: Vec<MessageKey>,
 }
 
 /// Who may do what in a forum.
@@ -64,5 +66,27 @@ impl People {
             }
         }
         Ok(people)
+    }
+
+    /// Adds keys with which their private messages are decrypted.
+    #[doc(hidden)]
+    pub fn add_keys(&mut self, keys: Vec<MessageKey>) {
+        self.keys.extend(keys);
+    }
+
+    /// The forums that are at a desk, or only for members.
+    pub(super) fn closed_forums(&self) -> BTreeSet<ForumKey> {
+        let entries = || self.sites.iter().flat_map(|part| &part.entries);
+        let closes = |entry: &&v1::SiteEntry| match &entry.value {
+            Some(Value::Confinement(record)) => record.members_only,
+            Some(Value::Site(site)) => site.desk,
+            _ => false,
+        };
+        let scopes: BTreeSet<&[u8]> = entries().filter(closes).map(|entry| &entry.scope[..]).collect();
+        let in_sites = entries()
+            .filter(|entry| matches!(entry.value, Some(Value::Forum(_))) && scopes.contains(&entry.scope[..]))
+            .map(|entry| &entry.id[..]);
+        // The scope of a forum's own setting is its key.
+        in_sites.chain(scopes.iter().copied()).filter_map(ForumKey::from_bytes).collect()
     }
 }
