@@ -8,6 +8,8 @@ use std::{
 };
 
 use loop_atomjump::find::Sought;
+use loop_hub::{config::Options, environment::Environment};
+use loop_net::io::Io;
 use loop_proto::v1::{self, Capability, fact, record, rows_request::Kind};
 use parking_lot::Mutex;
 use prost::Message;
@@ -73,7 +75,9 @@ async fn start(
     dir: &Path,
     message: fn(u32, u32) -> v1::MessageStored,
 ) -> (LoneHub, Volunteer, Arc<Mutex<Replica>>) {
-    let hub = LoneHub::start(dir).await;
+    // The mock does not connect again, so no stall of the machine may look like its silence.
+    let options = Options { peer_heartbeat_ms: Some(30_000), ..Options::default() };
+    let hub = LoneHub::start_with(options, dir, Environment::new(Io::system())).await;
     let replica = Arc::<Mutex<Replica>>::default();
     let answering = replica.clone();
     let answers: Answers = Arc::new(move |kind| answering.lock().answer(kind));
@@ -104,6 +108,18 @@ async fn search(hub: &LoneHub, session: &str, words: &str) -> (Vec<u64>, bool) {
     (ids.collect(), page["unsearched"] == true)
 }
 
+/// Repeats a search that has run out of time, and says so, until it has the expected result.
+async fn assert_finds(hub: &LoneHub, session: &str, words: &str, expected: (Vec<u64>, bool)) {
+    eventually(|| async {
+        let (ids, is_unsearched) = search(hub, session, words).await;
+        assert!(ids.iter().all(|id| expected.0.contains(id)), "{words}: {ids:?}");
+        let found = (ids, is_unsearched);
+        assert!(is_unsearched || found == expected, "{words}: {found:?}");
+        if found == expected { Ok(()) } else { Err(format!("{words}: {found:?}")) }
+    })
+    .await;
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn old_private_messages_are_found_and_their_words_reach_no_volunteer() {
     let dir = tempfile::tempdir().unwrap();
@@ -118,22 +134,23 @@ async fn old_private_messages_are_found_and_their_words_reach_no_volunteer() {
     })
     .await;
 
-    assert_eq!(search(&hub, AUTHOR, "secret").await, (vec![3003, 3001], true));
-    assert_eq!(search(&hub, AUTHOR, "recent").await, (vec![8399], true));
-    assert_eq!(search(&hub, AUTHOR, "public").await, (vec![3004, 3002], true));
+    assert_finds(&hub, AUTHOR, "secret", (vec![3003, 3001], true)).await;
+    assert_finds(&hub, AUTHOR, "recent", (vec![8399], true)).await;
+    assert_finds(&hub, AUTHOR, "public", (vec![3004, 3002], true)).await;
     let was_asked = |word: &str| replica.lock().queries.contains(word);
     assert_eq!(["secret", "recent", "public"].map(was_asked), [false, false, true]);
 
     assert_eq!(ctl(&hub, "confine allow vera").await.0, 0);
-    assert_eq!(search(&hub, AUTHOR, "rhubarb").await, (vec![3004, 3003, 3002, 3001], false));
-    assert_eq!(search(&hub, STRANGER, "rhubarb").await, (vec![3004, 3002], false));
-    assert_eq!(search(&hub, AUTHOR, "crypt").await, (vec![], false), "the peer finds this in each envelope");
+    assert_finds(&hub, AUTHOR, "rhubarb", (vec![3004, 3003, 3002, 3001], false)).await;
+    assert_finds(&hub, STRANGER, "rhubarb", (vec![3004, 3002], false)).await;
+    // The peer finds this word in each envelope.
+    assert_finds(&hub, AUTHOR, "crypt", (vec![], false)).await;
     let (_, evidence) = ctl(&hub, "evidence --json").await;
     assert!(!evidence.contains("proven"), "{evidence}");
 
     let other = replica.lock().rows[&3001].html.clone();
     replica.lock().rows.get_mut(&3003).unwrap().html = other;
-    assert_eq!(search(&hub, AUTHOR, "secret").await, (vec![3001], true));
+    assert_finds(&hub, AUTHOR, "secret", (vec![3001], true)).await;
     hub.stop().await;
 }
 
@@ -141,12 +158,14 @@ async fn old_private_messages_are_found_and_their_words_reach_no_volunteer() {
 async fn a_search_that_cannot_read_all_private_messages_says_so() {
     let dir = tempfile::tempdir().unwrap();
     let (hub, _volunteer, replica) = start(dir.path(), |forum, id| private(message(forum, id))).await;
-    assert_eq!(search(&hub, AUTHOR, "3001").await, (vec![], true));
+    assert_finds(&hub, AUTHOR, "3001", (vec![], true)).await;
     assert!(!replica.lock().queries.contains("3001"), "it may be in a message that was not read");
     assert_eq!(ctl(&hub, "confine allow vera").await.0, 0);
 
-    assert_eq!(search(&hub, AUTHOR, "3001").await, (vec![], true));
-    let (found, is_unsearched) = search(&hub, AUTHOR, "coffee+73").await;
-    assert_eq!((found.len(), is_unsearched), (20, false), "nothing older could change a full page");
+    assert_finds(&hub, AUTHOR, "3001", (vec![], true)).await;
+    // Nothing older could change a full page, although the search goes on for the next pages.
+    let is_match = |id: &u32| !id.is_multiple_of(100) && id.to_string().contains("73");
+    let newest = IDS.rev().filter(is_match).take(20).map(u64::from).collect();
+    assert_finds(&hub, AUTHOR, "coffee+73", (newest, false)).await;
     hub.stop().await;
 }
