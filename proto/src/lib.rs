@@ -13,9 +13,9 @@ pub mod credentials;
 pub mod digest;
 pub mod disk_space;
 #[doc(hidden)]
-pub mod extension;
-#[doc(hidden)]
 pub mod exposure;
+#[doc(hidden)]
+pub mod extension;
 pub mod hub_folder;
 pub mod ids;
 pub mod import_file;

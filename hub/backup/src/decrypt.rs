@@ -34,8 +34,9 @@ impl DecryptReport {
     }
 }
 
-/// Goes through all forums with the keys in `file`.
+/// Goes through all forums with the keys in `file`, which may also be the folder that has it.
 pub async fn decrypt(admin: &Admin, file: &Path, progress: Progress) -> Result<DecryptReport, AdminError> {
+    let file = &if file.is_dir() { file.join(message_keys::FILE) } else { file.to_owned() };
     let keys = message_keys::read(file).map_err(|error| unreadable(file, &error))?;
     if keys.is_empty() {
         return Err(AdminError::Usage(format!(

@@ -49,7 +49,9 @@ mod window;
 pub use call::{Call, Given};
 pub use completion::{Repetition, complete};
 pub use conform::{Claim, Extent, Going, Known, Rule, conform, drafts, going, removal};
-pub use drafting::{DraftRows, Fallback, RANK_MAX, Writer, draft, draft_private, name_of_draft, name_to_load};
+pub use drafting::{
+    DraftRows, Fallback, RANK_MAX, Writer, draft, draft_private, name_of_draft, name_to_load,
+};
 pub use email::{EMAIL_BYTES_MAX, email};
 pub use endpoints::{
     Answer, download, find,

@@ -15,6 +15,7 @@ use loop_proto::{
 use super::{
     aside,
     forum::Forum,
+    old_plaintext::OldPlaintext,
     record::Record,
     row_forms::{EncryptedRows, RowForms},
     state::HubState,
@@ -67,6 +68,18 @@ impl HubState {
         self.needs_encryption(forum)
             && (forum.occupancy.forms.plain_while_confined != 0 || !self.is_exposed(forum))
             && !Bug::PlainCopyReleased.is_on()
+    }
+
+    /// Returns what volunteers must still remove from their files.
+    #[doc(hidden)]
+    pub const fn old_plaintext(&self) -> &OldPlaintext {
+        &self.old_plaintext
+    }
+
+    /// Returns whether the leader waits for a volunteer to be rid of old rows. That is so from the moment of the upgrade.
+    #[doc(hidden)]
+    pub fn has_old_plaintext(&self) -> bool {
+        self.old_plaintext.has_old_users || !self.old_plaintext.peers.is_empty()
     }
 
     /// Returns whether any forum or retained record depends on the key. It scans all of them.

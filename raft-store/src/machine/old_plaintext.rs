@@ -7,9 +7,7 @@ use std::collections::BTreeSet;
 
 use loop_proto::ids::PeerId;
 
-use super::state::HubState;
-
-/// What is left to do, apart from the forums that [need encryption](HubState::needs_encryption).
+/// What is left to do, apart from the forums that still need encryption.
 #[doc(hidden)]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct OldPlaintext {
@@ -19,16 +17,4 @@ pub struct OldPlaintext {
     pub rewritten_at_ms: u64,
     /// The volunteers that have not finished such a scrub.
     pub peers: BTreeSet<PeerId>,
-}
-
-#[doc(hidden)]
-impl HubState {
-    pub const fn old_plaintext(&self) -> &OldPlaintext {
-        &self.old_plaintext
-    }
-
-    /// Returns whether the leader waits for a volunteer to be rid of old rows. That is so from the moment of the upgrade.
-    pub fn has_old_plaintext(&self) -> bool {
-        self.old_plaintext.has_old_users || !self.old_plaintext.peers.is_empty()
-    }
 }

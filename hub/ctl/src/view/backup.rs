@@ -28,9 +28,9 @@ impl View for BackupReport {
         format!(
             "folder    {folder}\nforums    {}\nmessages  {messages}\naccounts  {accounts}\nimages    {images}\n\
              published {published}\nsize      {}\n{}{missing}\
-             Not in it: {sessions}the peers, and the hubs' settings and secrets.\n\
+             Not in it: {sessions}the peers, and the hubs' settings and credentials.\n\
              `sha256sum --check SHA256SUMS` there says whether all is whole, and `hubctl restore` brings it back.\n\
-             All that was said is in it, people's addresses and hashes of passwords: keep it to yourself.\n",
+             It has all messages, the key of private ones, e-mail addresses and password hashes: keep it to yourself.\n",
             forums.len(),
             size(bytes + files.bytes),
             linked.unwrap_or_default(),

@@ -276,7 +276,8 @@ fn report_changes(changes: &Changes, report: &mut Report) {
     if changes.placeholders > 0 {
         report.lost(format!(
             "the texts of {}, which no key here decrypts. They are kept: `hubctl decrypt` brings them back with the file \
-             `message.key` of a backup, or of the old server's folder `anchor`",
+             `message.key` in the old server's folder `anchor`. If you have a newer backup, recover again with it instead, \
+             because it also has their readers' accounts",
             counted(changes.placeholders, "private message")
         ));
     }
