@@ -327,9 +327,13 @@ impl Group {
         let facts = self.state.records_after(appended.task_id).next().unwrap().facts().unwrap();
         // A private post does without the row of its notice, and then has its own location.
         let may_move = is_private && task.task().unwrap().open_message.is_some();
-        let rows = |facts: &Bytes| match v1::Facts::decode(facts.clone()).unwrap().facts.pop()?.kind? {
-            FactKind::MessageStored(row) if may_move => Some(FactKind::MessageStored(without_location(row))),
-            other => Some(other),
+        let comparable = |fact: v1::Fact| match fact.kind.unwrap() {
+            FactKind::MessageStored(row) if may_move => FactKind::MessageStored(without_location(row)),
+            other => other,
+        };
+        let rows = |facts: &Bytes| {
+            let decoded = v1::Facts::decode(facts.clone()).unwrap();
+            decoded.facts.into_iter().map(comparable).collect::<Vec<_>>()
         };
         assert_eq!(rows(&facts.facts), rows(&executed.facts));
         assert_eq!((Some(&receipt), facts.receipt.as_deref()), (executed.receipt.as_ref(), Some(&receipt)));

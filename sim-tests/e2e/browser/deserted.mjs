@@ -39,6 +39,7 @@ export default async (person, { forum, email }) => {
   await owner.say('for members');
   assert.equal((await posted).status(), 503);
   const unsent = owner.place.locator('#waiting > li');
+  await unsent.waitFor();
   assert.deepEqual(await unsent.locator('.words').allTextContents(), ['for members']);
 
   await please('start all peers');

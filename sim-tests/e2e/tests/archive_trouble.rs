@@ -192,6 +192,7 @@ async fn the_old_key_brings_back_a_server_that_was_lost_right_after_a_change_of_
     let (old_key, mut peer) = (Key::of(&hub).await?, hub.add_volunteer("vera").await?);
     let (folder, ann) = (peer.data_dir(), Person::new(&hub.url, "Ann", 1)?);
     let ben = Person::new(&hub.url, "Ben", 2)?;
+    settled(&hub, 2).await?;
     ben.write("tea", "before").await?;
     crate::message_key::whisper(&ann, &ben, "tea", "psst").await?;
     settled(&hub, 2).await?;

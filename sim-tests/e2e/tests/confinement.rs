@@ -68,7 +68,8 @@ async fn volunteers_never_get_what_is_confined() -> Result<()> {
     let secret = [
         show(&guest, &confined, 1, json!({})).await?,
         show(&guest, "alone", 2, json!({})).await?,
-        show(&owner, &closed, 3, json!({})).await?,
+        // The marker is also the author's name, which no encryption would hide.
+        show(&owner, &closed, 3, json!({"name": "marker3zq"})).await?,
     ];
     let (private, public) =
         (show(&guest, &open, 4, json!({"to_staff": true})).await?, show(&guest, &open, 5, json!({})).await?);
@@ -124,10 +125,14 @@ async fn confining_later_moves_the_copies_and_volunteers_scrub_theirs() -> Resul
     let owner = Person::with_account(&hub.url, "Olga", 1).await?;
     let site = owner.create_site(json!({})).await?;
     let forum = format!("{site}/chat");
-    let (in_site, locked) =
-        (show(&owner, &forum, 1, json!({})).await?, show(&owner, "locked", 2, json!({})).await?);
-    let (public, markers) =
-        (show(&owner, "open", 3, json!({})).await?, [&in_site.0, &in_site.1, &locked.0, &locked.1]);
+    let in_site = show(&owner, &forum, 1, json!({})).await?;
+    let locked = show(&owner, "locked", 2, json!({})).await?;
+    let public = show(&owner, "open", 3, json!({})).await?;
+    // Encryption alone could make a text vanish, but not its author's name.
+    let guest = Person::new(&hub.url, "author4zq", 2)?;
+    guest.write("locked", "hello").await?;
+    let author = Marker::from(guest.name.as_str());
+    let markers = [&in_site.0, &in_site.1, &locked.0, &locked.1, &author];
     assert_apart(&volunteers, &markers, &[]).await;
 
     let reply = owner.act(&site, "", json!({"set_confinement": {"confined": true}})).await?;
@@ -182,6 +187,8 @@ async fn older_messages_are_encrypted_when_a_confinement_ends_and_when_a_forum_g
         [("passcode", "locked"), ("email-opt", &owner.email()), ("setforumpassword", "open sesame")];
     owner.form("confirm.php", &password, &[]).await?;
     eventually("status waits only for the sleeper", PATIENCE, || async {
+        // The next automatic scrub may be minutes away. This one cannot finish without the sleeper.
+        hub.hubctl("erase wait --for 1s").await?;
         let status = hub.hubctl("--json status").await?.json()?.to_string();
         ensure!(status.contains("encryption: the files of 1 volunteer "), "{status}");
         Ok(())

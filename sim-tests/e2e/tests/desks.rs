@@ -1,7 +1,11 @@
 //! At a support desk, no way in shows a visitor anything of another one.
 
-use anyhow::{Context, Result};
-use loop_sim_tests::{installation::Installation, site::Person};
+use anyhow::{Context, Result, ensure};
+use loop_sim_tests::{
+    expect::eventually,
+    installation::{Installation, PATIENCE},
+    site::Person,
+};
 use serde_json::{Value, json};
 
 use crate::erasure::files_with;
@@ -49,6 +53,7 @@ async fn all_told(person: &Person, forum: &str, id: u64) -> Result<String> {
 async fn each_visitor_has_only_their_own_conversation() -> Result<()> {
     let mut hub = Installation::standalone().await?;
     let volunteer = hub.add_volunteer("vera").await?;
+    hub.until("Vera has come", "peers", |said| said["peers"][1]["connected_to_hub"] == 1).await;
     let (owner, mona) =
         (Person::with_account(&hub.url, "Olga", 1).await?, Person::with_account(&hub.url, "Mona", 2).await?);
     let site = create_desk(&owner).await?;
@@ -103,7 +108,17 @@ async fn each_visitor_has_only_their_own_conversation() -> Result<()> {
         anyhow::Ok(())
     };
     assert_apart(&hub, &[&forum, own]).await?;
-    assert!(files_with(&volunteer.data_dir(), STREET.as_bytes()).is_empty());
+
+    // Vera follows the log in its order, so she would have the desk's messages before this one.
+    owner.write("square", "said aloud").await?;
+    let vera_has = |text: &str| !files_with(&volunteer.data_dir(), text.as_bytes()).is_empty();
+    eventually("Vera has the public text", PATIENCE, || async {
+        ensure!(vera_has("said aloud"), "not yet");
+        Ok(())
+    })
+    .await;
+    assert!(!vera_has(STREET));
+    assert!(!vera_has("<encrypted 1 "));
 
     // A visitor who comes before the restore shifts the backup's ids.
     let backup = tempfile::tempdir()?;

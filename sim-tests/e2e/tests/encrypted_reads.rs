@@ -15,9 +15,17 @@ const FORUM: &str = "lobby";
 
 /// Waits until a database has so many encrypted rows.
 async fn wait_for_ciphertexts(database: &Connection, wanted: u32) {
+    wait_for_ciphertexts_where(database, "TRUE", wanted).await;
+}
+
+/// Does the same for the rows that meet a condition in SQL.
+async fn wait_for_ciphertexts_where(database: &Connection, condition: &str, wanted: u32) {
+    let query = format!(
+        "SELECT count(DISTINCT var_shouted_processed) FROM tbl_ssshout \
+         WHERE var_shouted_processed LIKE '<encrypted %' AND {condition}"
+    );
     eventually("the peer has the ciphertexts", PATIENCE, || async {
-        let query = "SELECT count(DISTINCT var_shouted_processed) FROM tbl_ssshout WHERE var_shouted_processed LIKE '<encrypted %'";
-        let count: u32 = database.query_row(query, [], |row| row.get(0))?;
+        let count: u32 = database.query_row(&query, [], |row| row.get(0))?;
         ensure!(count == wanted, "it has {count}");
         Ok(())
     })
@@ -44,7 +52,7 @@ async fn list(reader: &Person) -> Result<Value> {
 async fn tampered_ciphertexts_are_left_out_until_another_copy_repairs_them() -> Result<()> {
     let mut hub = Installation::standalone().await?;
     let mut volunteer = hub.add_volunteer("vera").await?;
-    hub.until("the volunteer has come", "peers", |said| said["peers"][1].is_object()).await;
+    hub.until("the volunteer has come", "peers", |said| said["peers"][1]["connected_to_hub"] == 1).await;
     let ann = Person::new(&hub.url, "Ann", 1)?;
     let ben = Person::new(&hub.url, "Ben", 2)?;
     ben.write(FORUM, "hello").await?;
@@ -61,7 +69,7 @@ async fn tampered_ciphertexts_are_left_out_until_another_copy_repairs_them() -> 
 
     let intact = format!("SELECT var_shouted_processed FROM tbl_ssshout WHERE int_ssshout_id = {}", ids[5]);
     let changes = [
-        "var_shouted_processed = upper(var_shouted_processed)",
+        "var_shouted_processed = substr(var_shouted_processed, 1, 60) || upper(substr(var_shouted_processed, 61))",
         &format!("var_shouted_processed = ({intact})"),
         "enm_active = 'false'",
         "var_shouted = 'Ann: forged', var_shouted_processed = 'Ann: forged'",
@@ -84,7 +92,7 @@ async fn tampered_ciphertexts_are_left_out_until_another_copy_repairs_them() -> 
         Ok(())
     })
     .await;
-    wait_for_ciphertexts(&anchor, 6).await;
+    wait_for_ciphertexts_where(&anchor, "enm_active = 'true' AND var_whisper_to != ''", 6).await;
     volunteer.kill().await?;
     restart(&mut hub, &anchor, "").await?;
     assert_eq!(eventually("read", PATIENCE, || list(&ben)).await, json!([texts, false]));
@@ -118,9 +126,13 @@ async fn ciphertexts_are_searched_exported_and_rid_of_an_erased_users_traces() -
     assert!(shown.contains("↩ Benedict") && shown.contains('👍'), "{shown}");
 
     for (q, count) in [("order", 8), ("kx10", 1), ("crypt", 0)] {
-        let found = owner.act(&desk, "", json!({"search_conversations": {"q": q}})).await?;
-        assert_eq!(found["conversations"].as_array().map_or(0, Vec::len), count, "{found}");
-        assert_ne!(found["unsearched"], true, "{found}");
+        eventually("the search is complete", PATIENCE, || async {
+            let found = owner.act(&desk, "", json!({"search_conversations": {"q": q}})).await?;
+            ensure!(found["unsearched"] != true, "{found}");
+            assert_eq!(found["conversations"].as_array().map_or(0, Vec::len), count, "{found}");
+            Ok(())
+        })
+        .await;
     }
     assert!(owner.ask(&desk, "", &json!({"export_site": {}})).await?.body.contains("order KX"));
     assert!(ben.ask("", "", &json!({"export_data": {}})).await?.body.contains("tea?"));

@@ -149,7 +149,12 @@ async fn a_backup_is_plain_and_its_key_decrypts_what_a_volunteer_gets_later() ->
     imported.done(&format!("import {file}")).await?;
     assert_encrypted(&imported).await?;
     // This server has encrypted something, so it must keep its own key.
-    imported.hubctl(&format!("restore {}", backup.display())).await?;
+    let own_key = key_of(&imported)?;
+    let said = imported.hubctl(&format!("restore {}", backup.display())).await?;
+    // The restore must reach its end, but may leave out what the import has brought.
+    let is_partial = said.code == Some(1) && said.err.contains("a part of the backup was left out");
+    assert!(said.code == Some(0) || is_partial, "{said:?}");
+    assert_eq!(key_of(&imported)?, own_key);
     assert_encrypted(&imported).await?;
 
     // The volunteer passes the conversation off as a public forum.
@@ -195,7 +200,7 @@ async fn messages_without_a_key_are_counted_and_kept_until_it_is_found() -> Resu
     let with_key_of = |hub: &Installation| format!("decrypt {}/anchor/message.key", hub.data_dir().display());
     for hub in [&restored, &imported] {
         assert_exit(hub, &with_key_of(&rebuilt), 1, "still unreadable: 40").await?;
-        assert_exit(hub, &with_key_of(&old.hub), 0, "decrypted: 40").await?;
+        assert_exit(hub, with_key_of(&old.hub).trim_end_matches("message.key"), 0, "decrypted: 40").await?;
         assert_encrypted(hub).await?;
     }
     Ok(())

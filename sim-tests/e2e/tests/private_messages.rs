@@ -15,7 +15,7 @@ use loop_sim_tests::{
     images::{fetch, noise, upload},
     installation::{Installation, PATIENCE},
     replica,
-    site::Person,
+    site::{Person, Response},
     stories::tell,
     wire::Wire,
 };
@@ -66,6 +66,8 @@ struct Server {
     hub: Installation,
     /// The first has the PHP server, and the second may be old. The third gets its forums only by moves.
     volunteers: [Volunteer; 3],
+    /// How many of them hold the open forum.
+    holders: usize,
     php: OwnServer,
     owner: Person,
     ann: Person,
@@ -127,7 +129,20 @@ impl Server {
         ensure!(volunteers[0].wire.has(format!("message={PUBLIC}").as_bytes()), "the wire hides requests");
 
         let secrets = [PRIVATE, PLACE[0].1, PLACE[1].1].map(Vec::from).into();
-        Ok(Self { hub, volunteers, php, owner, ann, ben, desk, site, forum, secrets, readable: Vec::new() })
+        Ok(Self {
+            hub,
+            volunteers,
+            holders: 2,
+            php,
+            owner,
+            ann,
+            ben,
+            desk,
+            site,
+            forum,
+            secrets,
+            readable: Vec::new(),
+        })
     }
 
     /// Makes a private text, which this reader must find at the end.
@@ -159,15 +174,15 @@ impl Server {
         let Self { ann, ben, forum, .. } = &*self;
         let address = format!("192.1.1.1:{}", ben.user().await?);
         let to_ben = ("whisper_to", address.as_str());
-        ann.say(forum, &plain, &[to_ben, PLACE[0], PLACE[1]]).await?;
-        ann.say(forum, PUBLIC, &PLACE).await?;
-        ann.say(forum, &for_staff, &[("whisper_to", "site"), ("whisper_site", "site")]).await?;
+        say(ann, forum, &plain, &[to_ben, PLACE[0], PLACE[1]]).await?;
+        say(ann, forum, PUBLIC, &PLACE).await?;
+        say(ann, forum, &for_staff, &[("whisper_to", "site"), ("whisper_site", "site")]).await?;
 
         // AtomJump's page sends the first letters with a typing notice, also before a recipient is chosen.
-        let notice = ann.say(forum, PRIVATE, &[("typing", "on")]).await?.json()["sid"].as_u64();
+        let notice = say(ann, forum, PRIVATE, &[("typing", "on")]).await?.json()["sid"].as_u64();
         let notice = notice.context("no typing notice")?.to_string();
-        ann.say(forum, PRIVATE, &[to_ben, ("typing", "on"), ("shout_id", &notice)]).await?;
-        ann.say(forum, &typed, &[to_ben, ("shout_id", &notice)]).await?;
+        say(ann, forum, PRIVATE, &[to_ben, ("typing", "on"), ("shout_id", &notice)]).await?;
+        say(ann, forum, &typed, &[to_ben, ("shout_id", &notice)]).await?;
 
         // These need not become messages, but their requests are private too.
         ann.say(forum, &format!("{PRIVATE}finished"), &[to_ben, ("shout_id", &notice)]).await?;
@@ -274,14 +289,19 @@ impl Server {
         self.assert_no_leak().await
     }
 
-    async fn moves(&self) -> Result<()> {
+    async fn moves(&mut self) -> Result<()> {
         let control = format!("{PUBLIC}first").into_bytes();
         let nina = &self.volunteers[2];
         ensure!(!nina.wire.has(&control), "the third volunteer has had the forum all along");
         self.hub.done("peer resume nina").await?;
         self.hub.hubctl("peer drain p1").await?;
         self.hub.until("only volunteers have forums", "peers", |said| said["peers"][0]["forums"] == 0).await;
-        ensure!(nina.wire.has(&control) && nina.stores(&control), "a copy hides its texts");
+        eventually("the third volunteer has the forum", PATIENCE, || async {
+            ensure!(nina.wire.has(&control) && nina.stores(&control), "a copy hides its texts");
+            Ok(())
+        })
+        .await;
+        self.holders = 3;
         self.assert_no_leak().await
     }
 
@@ -302,18 +322,32 @@ impl Server {
         for volunteer in &mut self.volunteers {
             volunteer.peer.start("")?;
         }
+        eventually("all are connected", PATIENCE, || async {
+            let status = self.hub.hubctl("--json status").await?.json()?;
+            ensure!(status["connected_peers"] == 4, "{status}");
+            Ok(())
+        })
+        .await;
         send(&self.ann, post).await?;
 
         for (reader, forum, text) in &self.readable {
             for route in ["messages?limit=500".to_owned(), format!("search?q={text}")] {
                 let line = format!("GET {route}&forum={forum}");
-                let page = eventually("an answer", PATIENCE, || reader.call(&line, "")).await;
-                ensure!(page["messages"].to_string().contains(text), "{line} lacks {text}: {page}");
+                eventually("the text is found", PATIENCE, || async {
+                    let page = reader.call(&line, "").await?;
+                    ensure!(page["messages"].to_string().contains(text), "{line} lacks {text}: {page}");
+                    Ok(())
+                })
+                .await;
             }
         }
-        let search = json!({"search_conversations": {"q": format!("{PRIVATE}question")}});
-        let found = self.owner.act(&self.desk, "", search).await?;
-        ensure!(found["conversations"][0].is_object(), "the desk's search finds nothing: {found}");
+        eventually("the conversation is found", PATIENCE, || async {
+            let search = json!({"search_conversations": {"q": format!("{PRIVATE}question")}});
+            let found = self.owner.act(&self.desk, "", search).await?;
+            ensure!(found["conversations"][0].is_object(), "the desk's search finds nothing: {found}");
+            Ok(())
+        })
+        .await;
         self.assert_no_leak().await
     }
 
@@ -329,7 +363,7 @@ impl Server {
         let control = unique(PUBLIC);
         send(&self.ben, json!({"forum": self.forum, "text": control})).await?;
         eventually("the public control is found", PATIENCE, || async {
-            for volunteer in &self.volunteers[..2] {
+            for volunteer in &self.volunteers[..self.holders] {
                 ensure!(volunteer.wire.has(control.as_bytes()), "not on a wire");
                 ensure!(volunteer.stores(control.as_bytes()), "not in a peer's files");
             }
@@ -342,7 +376,8 @@ impl Server {
         for volunteer in &self.volunteers {
             let name = volunteer.peer.flag("--name").context("no name")?;
             let log = volunteer.peer.log();
-            let mut connections = log.lines().filter(|line| line.contains(" connected hub="));
+            let mut connections = log.lines().filter(|line| line.contains(" connected hub=")).peekable();
+            ensure!(connections.peek().is_some(), "{name} has logged no connection: {log}");
             ensure!(
                 connections.all(|line| line.contains(&volunteer.wire.addr.to_string())),
                 "{name} has bypassed its wire: {log}"
@@ -367,6 +402,17 @@ async fn send(author: &Person, mut post: Value) -> Result<u64> {
     })
     .await;
     answer.json()["id"].as_u64().with_context(|| format!("{post}: {answer:?}"))
+}
+
+/// Posts on AtomJump's route, and tries again while the hub cannot write it.
+async fn say(author: &Person, forum: &str, text: &str, more: &[(&str, &str)]) -> Result<Response> {
+    eventually("a final answer", PATIENCE, || async {
+        match author.say(forum, text, more).await {
+            Ok(answer) if answer.status == 503 => Err(anyhow!("{answer:?}")),
+            outcome => Ok(outcome),
+        }
+    })
+    .await
 }
 
 /// Sends AtomJump's form of options, and goes on in the new session if there is one.

@@ -1,6 +1,6 @@
 //! Private posts are written where a public one would be left to a peer, or their sender is told to try later.
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use futures::future::try_join_all;
 use loop_sim_tests::{
     expect::eventually,
@@ -15,6 +15,21 @@ const FORUM: &str = "ajps_tea";
 async fn whisper(author: &Person, to: u64, text: &str, typing_id: u64) -> Result<Response> {
     let post = json!({"forum": FORUM, "name": author.name, "text": text, "to": to, "typing_id": typing_id, "idempotency_key": text});
     author.api("POST messages", post).await
+}
+
+/// Repeats a private message while the hub says to try later, as it may under load.
+async fn final_answer(author: &Person, to: u64, text: &str) -> Response {
+    eventually("a final answer", PATIENCE, || async {
+        let answer = whisper(author, to, text, 0).await?;
+        ensure!(answer.status != 503 || answer.json()["code"] == "READ_ONLY", "{answer:?}");
+        Ok(answer)
+    })
+    .await
+}
+
+/// Does the same for a message that must be taken, and returns its id.
+async fn deliver(author: &Person, to: u64, text: &str) -> Result<u64> {
+    id_of(&final_answer(author, to, text).await)
 }
 
 fn id_of(answer: &Response) -> Result<u64> {
@@ -49,7 +64,7 @@ async fn a_hub_without_a_cache_drafts_private_posts_while_a_volunteer_executes_a
     let notice =
         ben.call("POST typing", json!({"forum": FORUM})).await?["typing_id"].as_u64().context("an id")?;
     ben.call("POST typing", json!({"forum": FORUM, "typing_id": notice, "stop": true})).await?;
-    let sent = id_of(&whisper(&ben, to_ann, "in the evening", 0).await?)?;
+    let sent = deliver(&ben, to_ann, "in the evening").await?;
     volunteer.kill().await?;
     restart(&mut hub).await?;
     let refused = whisper(&ben, to_ann, "at night", notice).await?;
@@ -61,7 +76,7 @@ async fn a_hub_without_a_cache_drafts_private_posts_while_a_volunteer_executes_a
     let resend = || async { id_of(&whisper(&ben, to_ann, "at night", notice).await?) };
     assert_eq!(eventually("sent", PATIENCE, resend).await, notice);
     let namesake = Person::new(&hub.url, "Ann", 3)?;
-    id_of(&whisper(&namesake, to_ann, "it is me", 0).await?)?;
+    deliver(&namesake, to_ann, "it is me").await?;
     let shown = ann.read(FORUM).await?;
     assert!(shown[0].contains("Ann ➁") && shown[0].contains("it is me"), "{}", shown[0]);
     assert_eq!(shown.iter().filter(|html| html.contains("at night")).count(), 1);
@@ -73,7 +88,7 @@ async fn a_hub_without_a_cache_drafts_private_posts_while_a_volunteer_executes_a
     hub.done("forum read-only f178").await?;
     restart(&mut hub).await?;
     eventually("readable", PATIENCE, || ann.read(FORUM)).await;
-    let refused = whisper(&ben, to_ann, "too late", 0).await?;
+    let refused = final_answer(&ben, to_ann, "too late").await;
     assert_eq!(refused.json()["code"], "READ_ONLY", "{refused:?}");
     Ok(())
 }
@@ -90,7 +105,7 @@ async fn whisper_in_a_busy_forum(author: &Person, to: u64) -> Result<()> {
     };
     let whispers = async {
         for number in 0..10 {
-            id_of(&whisper(author, to, &format!("psst {number}"), 0).await?)?;
+            deliver(author, to, &format!("psst {number}")).await?;
         }
         drop(whispering);
         anyhow::Ok(())

@@ -61,6 +61,10 @@ impl World {
         let owner = Person::with_account(&hub.url, "Olga", 1).await?;
         let desk = create_desk(&owner).await?;
         owner.act(&desk, "", json!({"configure": {"name": "Tea", "allow_floods": true}})).await?;
+        // Only a desk that is not confined has its texts encrypted.
+        if seed % 2 == 1 {
+            hub.done(&format!("confine site {desk} --off")).await?;
+        }
         let key = key_of(&owner, &desk).await?;
         let sign = |sub: &&str| token(&key, json!({"sub": sub, "name": "Customer"}), 36_000);
         let browser = |number| Ok((Person::new(&hub.url, &format!("Guest {number}"), 2 + number)?, None));
