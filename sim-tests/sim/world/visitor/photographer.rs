@@ -38,6 +38,7 @@ impl World {
     /// The photographer comes, with so many images.
     pub fn add_photographer(&mut self, images: u64) -> Arc<Album> {
         let (mut client, album) = (self.site_client(373), Arc::<Album>::default());
+        let mut second_client = self.site_client(374);
         let told = Arc::clone(&album);
         self.sim.client("photographer", async move {
             let mut paths = Vec::new();
@@ -58,17 +59,27 @@ impl World {
             while !client.oracle.is_closing() {
                 sleep(PAUSE).await;
             }
-            // Each is asked for once: after many tries a hub would find the same bytes on a peer that is no holder.
-            for path in paths.iter().flat_map(|path| [path.clone(), path.replace(".jpg", "_HI.jpg")]) {
-                if exchange(&mut client, &format!("GET {path}"), &[]).await.is_none() {
-                    *told.lost.lock() = Some(path);
-                    break;
-                }
-            }
+            // A read takes half a second during evictions, so one client could not read both sizes before the story ends.
+            let large = paths.iter().map(|path| path.replace(".jpg", "_HI.jpg")).collect();
+            let (lost_small, lost_large) =
+                tokio::join!(first_lost(&mut client, paths), first_lost(&mut second_client, large));
+            *told.lost.lock() = lost_small.or(lost_large);
             Ok(())
         });
         album
     }
+}
+
+/// Returns the first path that is not served.
+///
+/// Each is asked for once: after many tries a hub would find the same bytes on a peer that is no holder.
+async fn first_lost(client: &mut Client, paths: Vec<String>) -> Option<String> {
+    for path in paths {
+        if exchange(client, &format!("GET {path}"), &[]).await.is_none() {
+            return Some(path);
+        }
+    }
+    None
 }
 
 /// Tries until it is acknowledged, and returns its path.
