@@ -207,7 +207,8 @@ pub fn read_list(text: &str) -> Vec<Found> {
     let row = |line: &str| {
         let cells: Vec<&str> = line.split('|').map(str::trim).collect();
         let [_, name, _, scenario, seed, by, _] = cells[..] else { return None };
-        let (breakage, seed) = (Bug::from_name(name)?, seed.parse().ok()?);
+        let breakage = Bug::from_name(name)?;
+        let seed = seed.parse().ok()?;
         Some(Found { breakage, scenario: scenario.to_owned(), seed, by: by.to_owned() })
     };
     text.lines().filter_map(row).collect()
