@@ -109,7 +109,7 @@ async function plays({ someone }) {
   const [, ...pieces] = (await (await fetch(`${hubs[0]}/talk.wav/all-pieces.txt`)).text()).split('\n');
   const there = pieces[Math.floor((MINUTE * 60 * BYTES_A_SECOND) / PIECE)];
   const asked = someone.asksFor(new RegExp(`${there}\\.piece$`));
-  await seeks(someone.page.frameLocator('.player').locator('audio'), [MINUTE * 60]);
+  await seeks(someone.page.frameLocator('#messages .player').locator('audio'), [MINUTE * 60]);
   // A player that was not answered by its page has asked the hub for the whole file.
   return (await kept(someone)).some(([hash]) => hash === there) ? asked.length : 1;
 }

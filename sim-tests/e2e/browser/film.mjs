@@ -38,7 +38,7 @@ async function draw({ page }, count) {
 /** Plays from each of these seconds. Milliseconds until there was a picture, in order, and how many pieces the hub was asked for. */
 async function plays(someone, seconds) {
   const asked = someone.asksFor(/\.piece$/);
-  const waits = await seeks(someone.page.frameLocator('.player').locator('video'), seconds);
+  const waits = await seeks(someone.page.frameLocator('#messages .player').locator('video'), seconds);
   return { waits: waits.sort((a, b) => a - b), asked: asked.length };
 }
 

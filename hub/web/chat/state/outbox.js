@@ -268,7 +268,9 @@ export const outbox = {
 
 feed.changed.on((arrived) => {
   if (inFlight && !inFlight.message.sid) {
-    inFlight.isPushed ||= arrived.some((one) => account.wrote(one) && one.text === inFlight?.message.words);
+    // A new visitor learns their user id only after their first message, so the text alone must identify that one.
+    const candidates = account.user ? arrived.filter(account.wrote) : arrived;
+    inFlight.isPushed ||= candidates.some((one) => one.text === inFlight?.message.words);
   }
 });
 

@@ -60,6 +60,16 @@ test('so is one that had no typing notice', async () => {
   await advance(5000);
 });
 
+test('so is the first message of a visitor, who has no user id yet', async () => {
+  answers(new Promise((resolve) => { setTimeout(resolve, 1000, { value: { id: 44 } }); }));
+  account.user = 0;
+  outbox.add(message('134'));
+  stream.pushed.emit([{ type: 'added', message: sent(44, 'hi') }]);
+  assert.deepEqual(outbox.unseen(), []);
+  account.user = 7;
+  await advance(5000);
+});
+
 test('a reply whose original was deleted is sent as a message, and a hub without the API is asked again', async () => {
   answers({ status: 404, value: 'no such file' }, problem(404, 'NOT_FOUND'), { value: { id: 41 } });
   outbox.add(message('132', '', { reply_to: '9' }));
