@@ -69,6 +69,7 @@ async function answersInTheChat({ olga, desk, ann }) {
   await olga.sees('A red pot');
   await hasTitle(olga, 'Mill Lane Tea');
   assert.equal((await ann.reads())[0].author.name, desk.settings.name);
+  await olga.place.locator('#who').filter({ hasText: desk.settings.name }).waitFor({ state: 'attached' });
   assert.equal(await olga.place.locator('#who').textContent(), desk.settings.name);
   await isFine(olga, 'nameless');
   await savesName(olga, 'Olga');

@@ -94,8 +94,11 @@ async function toReaders(ann, bens) {
 async function toSleeper(ann, ben) {
   const sam = await sleeper(2, 'Sam');
   await ann.sees('Sam');
+  const echoed = ann.messages.length;
   ann.burst('Sam', ABOVE_QUEUE);
   ann.say('Ann', 'Ben', 'behind the burst');
+  // Ann gets an echo or a refusal for each message that her hub has read.
+  await growsTo('the hub reads the burst', () => ann.messages.length - echoed + ann.refusals.length, ABOVE_QUEUE);
   await ben.gets('behind the burst');
 
   // Sam wakes, reads a little, and leaves. Ann hears of the rest of his queue as well.

@@ -103,7 +103,10 @@ export class Client {
 export async function until(what, holds, seen = () => '') {
   const end = Date.now() + WITHIN;
   while (!holds()) {
-    assert.ok(Date.now() < end, `${what}: not within ${WITHIN} ms; seen: ${JSON.stringify(seen())}`);
+    // The text is made only on failure, because `seen` may return thousands of messages.
+    if (Date.now() >= end) {
+      assert.fail(`${what}: not within ${WITHIN} ms; seen: ${JSON.stringify(seen())}`);
+    }
     await new Promise((resolve) => setTimeout(resolve, 10));
   }
 }

@@ -276,7 +276,11 @@ async function hubs() {
   await Promise.all([one, two, three].map((client) => client.sees('one', 'two', 'three', 'four')));
 
   // This user has clients on two hubs. The marker's name shows that hub 1 knows of the second client.
-  const twins = [await new Client(1).as('twin'), await new Client(3).as('twin'), await new Client(3).as('marker')];
+  const twins = [await new Client(1).as('twin'), await new Client(3).as('twin')];
+  // The list had this name already, so only a later message shows that hub 3 has named the second client.
+  twins[1].say('twin', 'four', 'I have my name');
+  await four.gets('I have my name');
+  twins.push(await new Client(3).as('marker'));
   await one.sees('marker');
   let gap;
   twins[0].socket.on('gap', ({ code }) => { gap = code; });

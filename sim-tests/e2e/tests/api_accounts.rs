@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 
 use crate::{
     desks::{conversations, create_desk},
+    erasure::await_deletion,
     sink::Sink,
 };
 
@@ -154,7 +155,8 @@ async fn a_post_without_the_expected_effect_gets_a_warning() -> Result<()> {
         assert_eq!(warning(&bot, post.clone()).await?, expected, "{post}");
     }
 
-    hub.done(&format!("erase user u{} --yes", ann.user().await?)).await?;
+    let reply = hub.done(&format!("erase user u{} --yes", ann.user().await?)).await?;
+    await_deletion(&hub, &reply).await?;
     assert_eq!(warning(&ann, json!({"forum": "lobby"})).await?, "NEW_GUEST");
     ben.call("POST logout", "").await?;
     assert_eq!(warning(&ben, json!({"forum": "lobby"})).await?, "SESSION_ENDED");

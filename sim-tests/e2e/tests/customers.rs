@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use crate::{
     access::texts,
     desks::{conversations, create_desk, key_of},
-    erasure::files_with,
+    erasure::{await_deletion, files_with},
     sink::{Sink, link_in},
     sites::token,
 };
@@ -378,6 +378,7 @@ async fn an_heir_gets_the_guests_due_mail_and_takes_the_guests_images_into_an_er
     for (flag, is_served) in [("--dry-run", true), ("--yes", false)] {
         let report = shop.hub.done(&format!("erase user u{user} {flag}")).await?;
         assert_eq!([&report["messages"], &report["forums"], &report["images"]], [2, 1, 2], "{report}");
+        await_deletion(&shop.hub, &report).await?;
         for image in &images {
             assert_eq!(fetch("", image).await.is_ok(), is_served, "{flag}");
         }
@@ -405,11 +406,12 @@ async fn a_deletion_tells_an_inherited_conversation_from_the_guests_later_one() 
         };
         let preview = shop.owner.act(&shop.site, forum, json!({"show_user": {"user_id": user_id}})).await?;
         assert_eq!(preview["user"]["aliases"], 0, "{case}");
-        if case == "erase-heir" {
-            shop.hub.done(&format!("erase user u{user_id} --yes")).await?;
+        let reply = if case == "erase-heir" {
+            shop.hub.done(&format!("erase user u{user_id} --yes")).await?
         } else {
-            shop.owner.act(&shop.site, forum, json!({"delete_messages": {"user_id": user_id}})).await?;
-        }
+            shop.owner.act(&shop.site, forum, json!({"delete_messages": {"user_id": user_id}})).await?
+        };
+        await_deletion(&shop.hub, &reply).await?;
 
         let mut left = texts(&shop.owner, inherited).await?;
         left.extend(texts(&guest, &shop.forum).await?);
@@ -447,7 +449,8 @@ async fn a_later_backup_brings_the_heir_of_an_earlier_ones_guest() -> Result<()>
     assert_eq!(texts(&heir, &shop.forum).await?, ["As a guest", "As a customer"]);
     assert!(texts(&guest, &shop.forum).await?.is_empty());
 
-    heir.act("", "", json!({"erase_self": {}})).await?;
+    let reply = heir.act("", "", json!({"erase_self": {}})).await?;
+    await_deletion(&restored, &reply).await?;
     restored.done(&format!("restore {tuesday}")).await?;
     assert!(texts(&owner, conversation["forum"].as_str().context("no forum")?).await?.is_empty());
     assert_eq!(conversations(&owner, &shop.site).await?, json!([]));

@@ -34,6 +34,14 @@ pub fn files_with(folder: &Path, needle: &[u8]) -> Vec<PathBuf> {
     paths.flat_map(search).collect()
 }
 
+/// Waits for the deletion that has given this reply. A request waits only for a few seconds, and leaves the rest to the leader.
+pub async fn await_deletion(hub: &Installation, reply: &Value) -> Result<()> {
+    if reply["pending"] == true {
+        hub.done("erase wait").await?;
+    }
+    Ok(())
+}
+
 /// What has been stored, to be erased.
 struct Stored {
     user: Person,

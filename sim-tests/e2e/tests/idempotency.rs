@@ -154,7 +154,8 @@ async fn receipts_have_a_limit_for_each_caller_and_go_with_the_person_whom_they_
     assert_eq!(ban(&owner, 0).await?, 200, "a repeat needs no room");
     assert_eq!(ban(&moderator, 1000).await?, 200, "each caller has a limit of their own");
 
-    hub.done(&format!("erase user u{user_id} --yes")).await?;
+    let reply = hub.done(&format!("erase user u{user_id} --yes")).await?;
+    crate::erasure::await_deletion(&hub, &reply).await?;
     assert_eq!(ban(&owner, 1000).await?, 200, "the receipts that named the erased user are gone");
     Ok(())
 }

@@ -5,7 +5,14 @@ use std::{path::Path, process::Stdio, time::Duration};
 
 use anyhow::{Context, Result, bail, ensure};
 use loop_local::{Who, free_ports};
-use loop_sim_tests::{hubctl, installation::Installation, stories::tell, system::System};
+use loop_sim_tests::{
+    client::client,
+    expect::eventually,
+    hubctl,
+    installation::{Installation, PATIENCE},
+    stories::tell,
+    system::System,
+};
 use serde_json::{Value, json};
 use tokio::{
     io::{AsyncBufReadExt, AsyncWriteExt, BufReader},
@@ -43,6 +50,11 @@ async fn a_burst_through_a_mesh_arrives_in_order_or_is_refused() -> Result<()> {
         operators.push(format!("http://{}", hub.flag("--ops-listen").context("no port for operators")?));
     }
     let urls = hubs.each_ref().map(|hub| hub.url.clone());
+    for url in &urls {
+        eventually("the hub answers", PATIENCE, || client(PATIENCE).get(format!("{url}/healthz")).send())
+            .await;
+    }
+
     let mut node = start(&urls, &operators, "mesh.mjs")?;
     let mut lines = BufReader::new(node.stdout.take().context("a pipe")?).lines();
     while let Some(line) = timeout(STORY_WITHIN, lines.next_line()).await?? {
