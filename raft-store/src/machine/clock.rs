@@ -10,13 +10,15 @@ use loop_proto::{
 };
 
 use super::{
-    jumps::{Clock, Jump, STEP_MAX_MS},
+    jumps::{Clock, Jump, STEP_MAX_MS, StepBack},
     level,
     state::HubState,
 };
 
 /// For so long after a jump, clocks that fall back are taken to undo it. Later, the jump was more likely a downtime, and they are wrong.
 const UNDONE_WITHIN_MS: u64 = 24 * 3_600_000;
+/// A step back remembers at most this many unfinished messages, the newest ones. Others can get the step's date once they are sent.
+const UNFINISHED_MAX: usize = 1024;
 
 impl HubState {
     /// The jumps of the log's time.
@@ -40,6 +42,27 @@ impl HubState {
     /// The log's time without its unconfirmed jumps. A date before it has surely come.
     pub fn confirmed_time(&self) -> HubTime {
         HubTime(self.now.0.saturating_sub(self.clock.unconfirmed_ms()))
+    }
+
+    /// Returns the date that a message must get if its date `at_s` comes from clocks that were ahead.
+    ///
+    /// A message is no later than any step back that followed it. The answer must not depend on when the leader gets to the message,
+    /// because otherwise messages would change places for good.
+    #[doc(hidden)]
+    pub fn corrected_date(&self, message: u32, at_s: u64) -> Option<u64> {
+        let later_steps = self.clock.steps_back.iter().filter(|step| step.follows(message));
+        if let Some(latest_s) = later_steps.map(|step| step.to_s).min() {
+            return (at_s > latest_s).then_some(latest_s);
+        }
+        // Steps before `level::STEPS_BACK` are not remembered, so only a date in the future gives a message away.
+        let is_ahead = self.clock.set_back_ms > 0 && at_s > self.now.seconds();
+        is_ahead.then_some(self.clock.set_back_to.seconds())
+    }
+
+    /// Returns the second up to which no message has a [`Self::corrected_date`].
+    #[doc(hidden)]
+    pub fn dates_stand_through(&self) -> u64 {
+        self.clock.steps_back.iter().map(|step| step.to_s).fold(self.now.seconds(), u64::min)
     }
 
     /// Whether clocks that show `now` have come back from a recent jump. Clocks before that are wrong, or were wrong from the start.
@@ -81,15 +104,34 @@ pub(super) fn evolve(state: &mut HubState, change: ClockChange) {
             assert!(by_ms <= state.skew_ms, "the elapsed time {} would fall", elapsed.0);
             (state.now, state.skew_ms) = (to, state.skew_ms - by_ms);
             state.clock.set_back(to, by_ms);
+            if state.level >= level::STEPS_BACK {
+                let unfinished = unfinished_messages(state);
+                state.clock.remember(StepBack {
+                    next_message: state.next_message,
+                    to_s: to.seconds(),
+                    unfinished,
+                });
+            }
         }
         ClockChange::Confirmed => state.clock.jumps.clear(),
     }
 }
 
+/// Returns the sorted ids of the messages that are being typed. It leaves out those that a waiting task may finish with its own date.
+fn unfinished_messages(state: &HubState) -> Vec<u32> {
+    let open = &state.open_messages;
+    let mut ids: Vec<u32> =
+        open.iter().filter(|(id, _)| !open.is_awaited(*id)).map(|(id, _)| id.get()).collect();
+    ids.sort_unstable();
+    ids[ids.len().saturating_sub(UNFINISHED_MAX)..].to_vec()
+}
+
 #[cfg(test)]
 mod tests {
+    use loop_proto::ids::{ForumId, MessageId};
+
     use super::{
-        super::{Bounds, jumps::JUMPS_MAX},
+        super::{Bounds, jumps::JUMPS_MAX, open_messages::OpenMessage},
         *,
     };
 
@@ -140,6 +182,48 @@ mod tests {
         // A command that was stamped before the step, and is applied after it.
         advance(&mut state, stamp);
         assert_eq!(state.now, right);
+    }
+
+    #[test]
+    fn corrected_dates_keep_the_order_of_writing_however_late_they_are_given() {
+        let second = |hour: u64| HubTime(START + hour * HOUR).seconds();
+        // These are the hours with which messages 1 to 6 are dated. The time is set back after the third and the fifth.
+        let written = [0, 2, 9, 2, 9, 4];
+        // The older level must go on deciding as it was released.
+        let cases = [(level::STEPS_BACK, [0, 1, 1, 2, 3, 4]), (level::STEPS_BACK - 1, [0, 2, 3, 2, 3, 4])];
+        for (level, expected) in cases {
+            let mut state = state();
+            state.level = level;
+            for (next_message, hour) in [(4, 1), (6, 3)] {
+                step(&mut state, 10 * HOUR);
+                state.next_message = next_message;
+                evolve(&mut state, ClockChange::SetBack(HubTime(START + hour * HOUR)));
+            }
+            pass(&mut state, 2);
+
+            for ((id, hour), expected) in (1..).zip(written).zip(expected) {
+                let corrected = state.corrected_date(id, second(hour));
+                assert_eq!(corrected, (hour != expected).then_some(second(expected)), "message {id}");
+                assert!(corrected.is_none() || second(hour) > state.dates_stand_through());
+            }
+        }
+    }
+
+    #[test]
+    fn a_message_that_is_sent_after_a_step_back_keeps_its_date() {
+        let mut state = state();
+        state.level = level::STEPS_BACK;
+        step(&mut state, 10 * HOUR);
+        let forum = ForumId::new(7).unwrap();
+        let typed = OpenMessage { forum, author: None, address: String::new(), at: state.elapsed_time() };
+        state.open_messages.put(MessageId::new(2).unwrap(), typed);
+        state.next_message = 3;
+        let to = HubTime(START + HOUR);
+        evolve(&mut state, ClockChange::SetBack(to));
+        pass(&mut state, 1);
+
+        let corrected = [1, 2].map(|id| state.corrected_date(id, to.seconds() + 300));
+        assert_eq!(corrected, [Some(to.seconds()), None]);
     }
 
     #[test]

@@ -14,6 +14,24 @@ pub(super) struct Jump {
     pub length_ms: u64,
 }
 
+/// A moment at which the log's time was set back.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct StepBack {
+    /// Messages with lower ids were begun before the step.
+    pub next_message: u64,
+    /// The log's time after the step, in seconds.
+    pub to_s: u64,
+    /// The ids of the messages that were still being typed, in ascending order. They get their dates when they are sent.
+    pub unfinished: Vec<u32>,
+}
+
+impl StepBack {
+    /// Returns whether the message got its date before this step.
+    pub fn follows(&self, message: u32) -> bool {
+        u64::from(message) < self.next_message && self.unfinished.binary_search(&message).is_err()
+    }
+}
+
 /// How the log's time has parted from the time that has passed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Clock {
@@ -21,6 +39,8 @@ pub struct Clock {
     pub(super) jumps: Vec<Jump>,
     pub(super) set_back_ms: u64,
     pub(super) set_back_to: HubTime,
+    /// The last `JUMPS_MAX` steps back, oldest first.
+    pub(super) steps_back: Vec<StepBack>,
 }
 
 impl Clock {
@@ -54,6 +74,13 @@ impl Clock {
         if self.jumps.len() > JUMPS_MAX {
             let oldest = self.jumps.remove(0);
             self.jumps[0].length_ms += oldest.length_ms;
+        }
+    }
+
+    pub(super) fn remember(&mut self, step: StepBack) {
+        self.steps_back.push(step);
+        if self.steps_back.len() > JUMPS_MAX {
+            self.steps_back.remove(0);
         }
     }
 

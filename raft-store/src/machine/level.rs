@@ -138,6 +138,11 @@ pub const WITHDRAWALS: u32 = 30;
 /// From here on the hubs have a key, with which they encrypt private rows for peers.
 #[doc(hidden)]
 pub const ENCRYPTION: u32 = 30;
+/// From here on the hubs keep their own list of each forum's subscribers.
+#[doc(hidden)]
+pub const SUBSCRIBERS: u32 = 30;
+/// From here on the state remembers which messages were begun before the log's time was set back.
+pub(super) const STEPS_BACK: u32 = 30;
 /// The newest level that this version knows.
 pub const KNOWN: u32 = 30;
 

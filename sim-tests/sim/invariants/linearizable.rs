@@ -13,14 +13,17 @@
 //! - shows all messages with smaller ids than its newest (page by page), except those that wait for absent peers while drafts pass
 //!   them, and
 //! - is comparable to every read that ran beside it: not one ahead here and the other there.
+//!
+//! A page is ordered by date. That is the order of ids, except for typed messages and for those in `misdated.rs`.
 
+mod misdated;
 mod view;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use loop_proto::v1::{self, fact::Kind, record::Body};
 
-use self::view::View;
+use self::{misdated::Misdated, view::View};
 use super::{Commit, Hide, Invariant, Look, Shown, Typing, facts_of};
 
 /// Reads that may run beside one another and be told apart; visitors of a run are fewer by far.
@@ -89,6 +92,7 @@ pub struct Linearizable {
     waiting: BTreeMap<u64, (u32, u64)>,
     /// Messages whose tasks a draft has passed.
     passed: BTreeSet<u64>,
+    misdated: Misdated,
 }
 
 impl Invariant for Linearizable {
@@ -99,6 +103,7 @@ impl Invariant for Linearizable {
     /// The hubs themselves take away what somebody typed and left behind, and blank it where a gap opens.
     fn on_record(&mut self, record: &v1::Record) -> Result<(), String> {
         self.follow_tasks(record);
+        self.misdated.follow(record);
         if !matches!(&record.body, Some(Body::Facts(facts)) if facts.task_id.is_none()) {
             return Ok(());
         }
@@ -152,7 +157,8 @@ impl Invariant for Linearizable {
         for (id, _) in &shown.rows {
             self.at_home(*id, shown.forum)?;
         }
-        self.forum(shown.forum).shows(shown)
+        let misdated = self.misdated.during(shown);
+        self.forum(shown.forum).shows(shown, &misdated)
     }
 }
 
@@ -237,7 +243,7 @@ impl Forum {
         }
     }
 
-    fn shows(&mut self, shown: &Shown) -> Result<(), String> {
+    fn shows(&mut self, shown: &Shown, misdated: &BTreeSet<u64>) -> Result<(), String> {
         let mut plain = Vec::new();
         for (id, look) in &shown.rows {
             match look {
@@ -257,6 +263,7 @@ impl Forum {
                 return Err(format!("message {id} had been hidden and is shown to a read that came later"));
             }
         }
+        plain.retain(|id| !misdated.contains(id));
         if plain.windows(2).any(|pair| pair[0] <= pair[1]) {
             return Err(format!("a read shows its messages out of order: {plain:?}"));
         }

@@ -3,6 +3,8 @@
 //! Forums are ordered by date, so such messages would stay below every new one. They get the time at which the log was set back. That
 //! keeps their order, and is late enough that none of them expires early.
 
+use std::ops::RangeInclusive;
+
 use loop_atomjump::restored;
 use loop_hub_consensus::log::{PROPOSE_WITHIN, ProposeError};
 use loop_hub_gateway::CallError;
@@ -19,7 +21,7 @@ use crate::{access::Grant, calls::Calls};
 /// What a leader remembers between two passes.
 #[derive(Default)]
 pub(crate) struct Redating {
-    /// The log had been set back by so much when a pass last found no message in the future.
+    /// The log had been set back by so much when a pass last found no message to correct.
     done_ms: u64,
 }
 
@@ -38,20 +40,19 @@ impl Redating {
         if set_back_ms == self.done_ms {
             return;
         }
-        // A message that waits for a peer gets the date of its task.
-        let mut is_done = calls.log.read(|state| state.open_tasks().all(|task| task.at <= state.now()));
+        let mut is_done = calls.log.read(|state| !has_misdated_task(state));
         let mut after = 0;
         loop {
             let portion: Vec<_> = calls.log.read(|state| {
-                let look = |forum: &Forum| (forum.id, first_in_future(state, forum));
+                let look = |forum: &Forum| (forum.id, misdated_ids(state, forum));
                 state.forums_after(after).take(PORTION).map(look).collect()
             });
             let Some((last, ..)) = portion.last() else { break };
             after = last.get();
-            for (forum, first) in portion {
-                is_done &= first.is_none();
-                if let Some(first) = first
-                    && let Err(error) = redate(calls, forum, first).await
+            for (forum, ids) in portion {
+                is_done &= ids.is_none();
+                if let Some(ids) = ids
+                    && let Err(error) = redate(calls, forum, ids).await
                 {
                     tracing::info!(%forum, %error, "messages keep a date in the future for now");
                 }
@@ -64,30 +65,41 @@ impl Redating {
     }
 }
 
-/// The lowest id of a message that is dated after the log's time.
-fn first_in_future(state: &HubState, forum: &Forum) -> Option<u32> {
-    let known = state.known_messages(forum.id)?;
-    known
-        .messages()
-        .rev()
-        .take_while(|message| u64::from(message.at_s) > state.now().seconds())
-        .map(|message| message.id)
-        .min()
+/// Returns whether a message still waits for a peer, which will give it the wrong date of its task.
+fn has_misdated_task(state: &HubState) -> bool {
+    state.open_tasks().any(|record| {
+        let message = record.task().and_then(|task| task.open_message.or(task.message_id));
+        message.is_some_and(|id| state.corrected_date(id.get(), record.at.seconds()).is_some())
+    })
 }
 
-async fn redate(calls: &Calls, forum: ForumId, first: u32) -> Result<(), RedateError> {
-    let mut walk = calls.walk(Grant::of_hub(forum), first - 1);
+/// Returns the lowest and the highest id of the messages that need another date.
+fn misdated_ids(state: &HubState, forum: &Forum) -> Option<RangeInclusive<u32>> {
+    let known = state.known_messages(forum.id)?;
+    let through_s = state.dates_stand_through();
+    let ids: Vec<u32> = known
+        .messages()
+        .rev()
+        .take_while(|message| u64::from(message.at_s) > through_s)
+        .filter(|message| state.corrected_date(message.id, message.at_s.into()).is_some())
+        .map(|message| message.id)
+        .collect();
+    Some(*ids.iter().min()?..=*ids.iter().max()?)
+}
+
+async fn redate(calls: &Calls, forum: ForumId, ids: RangeInclusive<u32>) -> Result<(), RedateError> {
+    let mut walk = calls.walk(Grant::of_hub(forum), ids.start() - 1);
     while let Some(rows) = walk.next().await? {
         // An unfinished message gets a new date when it is finished.
         for row in rows.into_iter().filter(|row| row.status() == v1::MessageStatus::Final) {
+            if row.id > *ids.end() {
+                return Ok(());
+            }
             let revision = calls.log.read(|state| {
-                let known =
-                    state.known_messages(forum).filter(|_| row.shouted_at_s > state.now().seconds())?;
+                let shouted_at_s = state.corrected_date(row.id, row.shouted_at_s)?;
+                let known = state.known_messages(forum)?;
                 let fingerprint = known.fingerprint(&row).hash;
-                let row = v1::MessageStored {
-                    shouted_at_s: state.clock().set_back_to().seconds(),
-                    ..row.into_inner()
-                };
+                let row = v1::MessageStored { shouted_at_s, ..row.into_inner() };
                 Some(v1::ReviseMessage { message: Some(restored(row)), fingerprint, ..Default::default() })
             });
             if let Some(revision) = revision {

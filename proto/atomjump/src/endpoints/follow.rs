@@ -3,6 +3,7 @@
 //! Ids do not tell which message is newer: browsers get one at the first key. So a bookmark is a second, and the messages of that second
 //! that one has. It holds because a forum's requests are answered in their order, and the log's time never falls: what is said later is
 //! never of an earlier second. Rows that were imported from a server whose clock is ahead count as had as long as they are in the future.
+//! The exception is a time that is set back after the clocks were ahead. The stream then reports a gap, and goes on by ids.
 //!
 //! One event is made at a time, and the next one once somebody has taken it: whoever asks for a thousand messages and reads none has a
 //! hundred of them kept.
@@ -25,6 +26,10 @@ const LOOKED_AT: [usize; 3] = [100, 200, 1000];
 
 /// Most messages of one event.
 const EVENT_MAX: usize = 100;
+
+/// A bookmark that is more than this many seconds ahead comes from before the time was set back. Hubs agree on the time more closely,
+/// and a step back is longer than a minute.
+const AHEAD_MAX_S: u64 = 30;
 
 /// Where a message stands: its second and its id.
 type Key = (u64, u32);
@@ -71,6 +76,12 @@ impl Followed {
     /// Before which second everything has been told, for certain.
     fn second(&self) -> u64 {
         self.bookmark.as_ref().map_or(0, |bookmark| bookmark.second)
+    }
+
+    /// If the bookmark is in the future, where it would hide every new message, returns the highest id that it lists.
+    fn newest_if_ahead(&self, now_s: u64) -> Option<u32> {
+        let bookmark = self.bookmark.as_ref().filter(|bookmark| bookmark.second > now_s + AHEAD_MAX_S)?;
+        Some(bookmark.ids.iter().copied().max().unwrap_or(u32::MAX))
     }
 
     /// The message that is named by its id alone.
@@ -140,7 +151,8 @@ impl Look {
     /// Those that were listed and are gone.
     fn gone(&self, listed: &[(Key, u64)]) -> Vec<u32> {
         let is_in_reach = |key: &Key| self.is_whole || self.seen.last().is_some_and(|last| *key > last.key);
-        let is_there = |key: &Key| self.seen.iter().any(|seen| seen.key == *key);
+        // A message whose date was corrected is still there, at an earlier second.
+        let is_there = |key: &Key| self.seen.iter().any(|seen| seen.key.1 == key.1 && seen.key.0 <= key.0);
         let gone = listed.iter().map(|(key, _)| key).filter(|key| is_in_reach(key) && !is_there(key));
         gone.map(|(_, id)| *id).collect()
     }
@@ -165,13 +177,17 @@ pub fn follow<V: ReadView>(
     view: &V,
     before: &Followed,
 ) -> Result<(Followed, Option<v1::WatchEvent>), V::Error> {
+    let ahead = before.newest_if_ahead(call.request.now_s);
+    let rewound = ahead.map(|_| Followed { bookmark: Some(v1::Bookmark::default()), ..before.clone() });
+    let before = rewound.as_ref().unwrap_or(before);
+
     let mut look = match search::reader(&call.request, session, view) {
         Some(viewer) => Look::of(view, &viewer, before)?,
         None => Look { is_whole: true, ..Look::default() },
     };
     let mut gap = !look.is_past && !look.is_whole;
-    if let Some(named) = before.names().filter(|_| !look.is_past) {
-        // The one that was named is gone, or too far back. Of the others those are newer, for certain, that were begun later.
+    if let Some(named) = ahead.or_else(|| before.names()).filter(|_| !look.is_past) {
+        // The one that was named is gone, misdated or too far back. Of the others those are newer, for certain, that were begun later.
         gap = true;
         look.seen.iter_mut().filter(|seen| seen.key.1 <= named).for_each(|seen| seen.news = None);
     }
@@ -317,6 +333,24 @@ mod tests {
         let (followed, events) = forum.look(&followed);
         assert_eq!((ids(&events), events[0].hidden.as_slice()), (vec![4], &[2][..]));
         assert!(forum.look(&followed).1.is_empty());
+    }
+
+    #[test]
+    fn a_stream_goes_on_after_the_time_was_set_back() {
+        // It is second 5000. Message 2 was written and told while the clocks were ahead.
+        let mut forum = Forum::new();
+        forum.say(4000, 1);
+        forum.say(9000, 2);
+        forum.say(4999, 3);
+        let (followed, events) = forum.look(&after(&[2], 9000));
+        assert_eq!((ids(&events), events[0].gap), (vec![3], true));
+
+        forum.say(4999, 2);
+        assert!(forum.look(&followed).1.is_empty(), "a corrected date is neither news nor a deletion");
+
+        forum.say(5000, 4);
+        let events = forum.look(&followed).1;
+        assert_eq!((ids(&events), events[0].gap), (vec![4], false));
     }
 
     #[test]

@@ -34,10 +34,7 @@ pub(super) fn revise_message(state: &HubState, command: ReviseMessage) -> Decide
     let before = known.as_ref().and_then(|known| known.with_ids(id.get()..=id.get()).next());
     // Only a message from a time that the log was set back from may get another date.
     let is_dated = |at_s: u64| {
-        at_s == message.shouted_at_s
-            || state.clock.set_back_ms() > 0
-                && at_s > state.now.seconds()
-                && message.shouted_at_s == state.clock.set_back_to().seconds()
+        at_s == message.shouted_at_s || state.corrected_date(id.get(), at_s) == Some(message.shouted_at_s)
     };
     let is_current = match read_at {
         None => before.is_some_and(|before| before.hash == fingerprint && is_dated(before.place().0)),

@@ -33,12 +33,13 @@ use super::{
         state::HubState,
         uploads::Upload,
     },
+    clock,
     framing::{put, put_bytes, put_session},
     wire::{
-        AccountFrame, AnsweredFrame, AsideFrame, AskedMailFrame, AttendanceFrame, BreachFrame, ClockFrame,
-        DrainingFrame, ForumFrame, GapFrame, Head, InvitationFrame, JoinCodeFrame, JoinCodesFrame,
-        KnownFrame, LastSaidFrame, MadeFrame, MailFrame, OpenFrame, OpenMessageFrame, PeerFrame,
-        ProposalFrame, RecentChangesFrame, ReplicaFrame, RoleFrame, WordsFrame,
+        AccountFrame, AnsweredFrame, AsideFrame, AskedMailFrame, AttendanceFrame, BreachFrame, DrainingFrame,
+        ForumFrame, GapFrame, Head, InvitationFrame, JoinCodeFrame, JoinCodesFrame, KnownFrame,
+        LastSaidFrame, MadeFrame, MailFrame, OpenFrame, OpenMessageFrame, PeerFrame, ProposalFrame,
+        RecentChangesFrame, ReplicaFrame, RoleFrame, WordsFrame,
     },
 };
 
@@ -159,11 +160,7 @@ pub(super) fn head_but_for_tasks(state: &HubState) -> Head {
         invitations_open: counts.invitations_open as u64,
         invitations_ended: counts.invitations_ended as u64,
         skew_ms: state.skew_ms,
-        clock: (state.clock != Clock::default()).then(|| ClockFrame {
-            jumps: state.clock.jumps.iter().flat_map(|jump| [jump.end_ms, jump.length_ms]).collect(),
-            set_back_ms: state.clock.set_back_ms,
-            set_back_to_ms: state.clock.set_back_to.0,
-        }),
+        clock: (state.clock != Clock::default()).then(|| clock::frame(&state.clock)),
         open_messages: (counts.open_messages + state.open_messages.lapsed_len()) as u64,
         next_forum: state.forums.next_id(),
         content_files: counts.content_files as u64,
@@ -323,6 +320,8 @@ pub(super) fn forum_frame(forum: &Forum) -> ForumFrame {
         plain_without_recipient: forum.occupancy.forms.plain_without_recipient,
         plain_while_confined: forum.occupancy.forms.plain_while_confined,
         encrypted: forum.occupancy.forms.encrypted as u32,
+        subscribers: forum.subscribers().cloned(),
+        edits: forum.occupancy.edits.as_ref().clone(),
     }
 }
 

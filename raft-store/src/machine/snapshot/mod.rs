@@ -4,6 +4,7 @@
 //! frame is the head and says how many frames of each kind follow. What other frames imply (indexes, open tasks of a
 //! forum, requests of open tasks) is not written but derived on reading, and then every invariant is checked.
 
+mod clock;
 mod digest;
 mod error;
 mod frames;

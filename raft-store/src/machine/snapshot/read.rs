@@ -13,7 +13,6 @@ use super::{
         gap::{Donor, Gap},
         invitations::{Invitation, InvitationStatus, Invitations},
         join_codes::{self, HubSeat, JoinCode, JoinCodes},
-        jumps::{Clock, Jump},
         last_said::{LastSaid, Said},
         level,
         mail::{AskMail, AskedMail, Mail, Told},
@@ -32,10 +31,11 @@ use super::{
         tasks::Tasks,
         uploads::Upload,
     },
+    clock,
     error::BadSnapshot,
     framing::Reader,
     wire::{
-        AccountFrame, AnsweredFrame, AsideFrame, AttendanceFrame, ClockFrame, ForumFrame, GapFrame, Head,
+        AccountFrame, AnsweredFrame, AsideFrame, AttendanceFrame, ForumFrame, GapFrame, Head,
         InvitationFrame, JoinCodesFrame, KnownFrame, LastSaidFrame, MadeFrame, MailFrame, OpenFrame,
         OpenMessageFrame, PeerFrame, ProposalFrame, ReplicaFrame, RoleFrame, SessionFrame, WordsFrame,
     },
@@ -64,7 +64,7 @@ pub(super) fn state(frames: &mut Reader<'_>, known: u32) -> Read<HubState> {
     }
     state.now = HubTime(head.now_ms);
     state.skew_ms = head.skew_ms;
-    state.clock = head.clock.as_ref().map(read_clock).transpose()?.unwrap_or_default();
+    state.clock = head.clock.as_ref().map(clock::read).transpose()?.unwrap_or_default();
     state.next_message = head.next_message;
     state.next_user = head.next_user;
     state.directory_newest = head.directory_newest;
@@ -327,6 +327,8 @@ fn read_occupancy(frame: &ForumFrame) -> Read<Occupancy> {
         finished: (!frame.many_messages).then_some(finished),
         unfinished: 0,
         empty_since: frame.empty_since_ms.map(HubTime),
+        edits: Arc::new(frame.edits.clone()),
+        subscribers: frame.subscribers.clone().map(Arc::new),
         forms: RowForms {
             plain_with_recipient: frame.plain_with_recipient,
             plain_without_recipient: frame.plain_without_recipient,
@@ -585,13 +587,4 @@ fn fingerprints(bytes: &[u8]) -> Vec<Fingerprint> {
 
 const fn bad(what: &'static str) -> BadSnapshot {
     BadSnapshot::Content(what)
-}
-
-fn read_clock(frame: &ClockFrame) -> Read<Clock> {
-    let (pairs, rest) = frame.jumps.as_chunks();
-    let jumps: Vec<Jump> = pairs.iter().map(|&[end_ms, length_ms]| Jump { end_ms, length_ms }).collect();
-    if !rest.is_empty() {
-        return Err(bad("a jump of the time has no length"));
-    }
-    Ok(Clock { jumps, set_back_ms: frame.set_back_ms, set_back_to: HubTime(frame.set_back_to_ms) })
 }

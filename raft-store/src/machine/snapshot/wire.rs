@@ -1,10 +1,12 @@
 //! The messages that a snapshot is made of. Field numbers are for ever.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use loop_proto::v1;
 use prost::Message;
 
-use super::super::bounds::Bounds;
+use super::{super::bounds::Bounds, clock::ClockFrame};
 
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct Head {
@@ -100,17 +102,6 @@ pub(super) struct Head {
     pub rewritten_at_ms: u64,
     #[prost(uint32, repeated, tag = "42")]
     pub plaintext_peers: Vec<u32>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-pub(super) struct ClockFrame {
-    /// The end and the length of each unconfirmed jump, in milliseconds.
-    #[prost(uint64, repeated, tag = "1")]
-    pub jumps: Vec<u64>,
-    #[prost(uint64, tag = "2")]
-    pub set_back_ms: u64,
-    #[prost(uint64, tag = "3")]
-    pub set_back_to_ms: u64,
 }
 
 /// Some tombstones, or some entries of the index of authors: two numbers of each.
@@ -395,6 +386,10 @@ pub(super) struct ForumFrame {
     pub plain_while_confined: u64,
     #[prost(uint32, tag = "27")]
     pub encrypted: u32,
+    #[prost(message, optional, tag = "30")]
+    pub subscribers: Option<v1::ForumSubscribers>,
+    #[prost(btree_map = "uint32, fixed32", tag = "31")]
+    pub edits: BTreeMap<u32, u32>,
 }
 
 #[derive(Clone, PartialEq, Message)]

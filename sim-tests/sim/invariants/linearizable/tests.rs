@@ -1,5 +1,7 @@
 //! Histories with one thing wrong, each beside the same one without.
 
+use prost::Message as _;
+
 use super::*;
 
 /// A history under way; every call is one place later than the one before.
@@ -31,6 +33,15 @@ impl History {
     fn writes(&mut self, text: &str, id: u64) {
         let commit = self.sends(text, None);
         self.acked(&commit, id).unwrap();
+    }
+
+    /// The log stores a message with the date `at_s`, which is also the log's time.
+    fn dates(&mut self, id: u32, at_s: u64) {
+        let row = v1::MessageStored { id, active: true, shouted_at_s: at_s, ..Default::default() };
+        let facts = v1::Facts { facts: vec![v1::Fact { kind: Some(Kind::MessageStored(row)) }] };
+        let facts = v1::TaskFacts { facts: facts.encode_to_vec().into(), ..Default::default() };
+        let record = v1::Record { at_ms: at_s * 1000, body: Some(Body::Facts(facts)), ..Default::default() };
+        self.rule.on_record(&record).unwrap();
     }
 
     fn types(&mut self, id: u64) {
@@ -79,6 +90,24 @@ fn what_was_acknowledged_before_a_read_must_be_shown() {
     assert!(two_messages().reads(&[(1, "a")]).is_err());
     assert!(two_messages().reads(&[(2, "b")]).is_err());
     assert!(two_messages().reads(&[(1, "a"), (2, "b")]).is_err(), "out of order");
+}
+
+#[test]
+fn only_a_message_whose_date_awaits_its_correction_may_stand_too_high() {
+    let mut history = two_messages();
+    history.writes("c", 3);
+    for (id, at_s) in [(1, 10), (2, 300), (3, 11)] {
+        history.dates(id, at_s);
+    }
+    let too_high = [(2, "b"), (3, "c"), (1, "a")];
+    assert_eq!(history.reads(&too_high), Ok(()));
+    assert!(history.reads(&[(2, "b"), (1, "a"), (3, "c")]).is_err());
+    assert!(history.reads(&[(3, "c"), (1, "a")]).is_err(), "it must still be shown");
+
+    let asked = history.tick();
+    history.dates(2, 11);
+    assert_eq!(history.ends(asked, 25, &too_high), Ok(()));
+    assert!(history.reads(&too_high).is_err());
 }
 
 #[test]
