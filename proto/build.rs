@@ -110,6 +110,8 @@ const INTERNAL: &[&str] = &[
     "RewriteUsers",
     "ForumEncrypted",
     "PeersScrubbed",
+    "AdoptSubscribers",
+    "ForumSubscribers",
 ];
 
 fn patch_added_methods(generated: &Path) -> Result<(), Box<dyn Error>> {

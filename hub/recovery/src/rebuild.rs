@@ -22,7 +22,7 @@ use loop_proto::{
     v1::{self, fact::Kind as Row},
 };
 use loop_raft_store::machine::{
-    Fingerprint, Forum, HubState, KnownMessages, Peer, PeerState, Record, Verification,
+    EditedTexts, Fingerprint, Forum, HubState, KnownMessages, Peer, PeerState, Record, Verification,
 };
 use prost::Message;
 
@@ -263,9 +263,13 @@ impl<'a> Merge<'a> {
         let held = source.forums.get(&row.forum_id).and_then(|id| self.forums.get(id));
         let is_exact = source.is_replica && held.is_some_and(|held| is_enough(state, held.forum, source));
         // An old source has exact locations and addresses, which the hubs may have removed since.
-        let anonymous =
-            (!is_exact).then(|| row.clone()).and_then(|mut row| anonymize::message(&mut row).then_some(row));
-        let taken = anonymous.and_then(|row| self.plain_message(source, row));
+        let taken = if !is_exact && anonymize::would_change(&row) {
+            let mut anonymous = row.clone();
+            anonymize::message(&mut anonymous);
+            self.plain_message(source, anonymous)
+        } else {
+            None
+        };
         let mut row = taken.or_else(|| self.plain_message(source, row))?;
 
         let forum = state.forum(ForumId::new(row.forum_id)?)?;
@@ -287,7 +291,8 @@ impl<'a> Merge<'a> {
             let is_deleted = self.state.tombstones().covers(held.forum.key, row.id, row.shouted_at_s)
                 || u64::from(row.id) >= self.state.ids().message;
             let is_refuted =
-                held.known.as_ref().is_some_and(|known| known.verify(&row, None) == Verification::Refuted);
+                held.known.as_ref().is_some_and(|known| known.verify(&row, None) == Verification::Refuted)
+                    || EditedTexts::of(self.state, held.forum).is_superseded(&row);
             if row.active && (is_refuted || is_deleted) {
                 self.unexpected.insert(row.id);
                 return None;

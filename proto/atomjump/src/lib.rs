@@ -82,6 +82,8 @@ pub use pictures::{end_with_pictures, name_pictures};
 pub use render::{messages_shown, render, render_plain};
 pub use request::{fake_ip, is_read_of_writes, is_robot, language_of, message_id, records, words_of};
 pub use restored::restored;
+#[doc(hidden)]
+pub use revision::is_edited;
 pub use revision::{Reviser, Revision, RevisionError};
 pub use session::{Role, Session};
 pub use shown::{Changed, KeptChange, Shown};

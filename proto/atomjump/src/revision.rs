@@ -3,7 +3,7 @@
 use loop_proto::v1;
 
 use crate::{
-    annotations::{as_stored, is_emoji},
+    annotations::{Annotations, as_stored, is_emoji},
     call::Call,
     endpoints::{said, search},
     limits::{FieldError, check_message},
@@ -19,6 +19,11 @@ use crate::{
 const EMOJI_MAX: usize = 20;
 /// Reactions to one message. Each one writes the whole row into the log again.
 const REACTIONS_MAX: usize = 500;
+
+/// Returns whether a plain row carries the mark of an edit.
+pub fn is_edited(row: &v1::MessageStored) -> bool {
+    Annotations::split(&row.html).1.is_edited
+}
 
 /// Room for a row's names, addresses and numbers.
 const OTHER_COLUMNS_BYTES: usize = 512;
@@ -188,7 +193,7 @@ mod tests {
         assert_eq!(revise(8, &liked, &edit), Err(RevisionError::NotAuthor));
         let edited = revise(7, &liked, &edit).unwrap().unwrap();
         assert_eq!(edited.text, "Ann ➁: <b>hello");
-        let (body, annotations) = crate::annotations::Annotations::split(&edited.html);
+        let (body, annotations) = Annotations::split(&edited.html);
         assert!(body.ends_with("Ann ➁</a>:&nbsp;&lt;b>hello"), "{body}");
         assert_eq!((annotations.is_edited, &annotations.reactions[0].user_ids[..]), (true, &[8][..]));
         assert_eq!(revise(7, &edited, &edit), Ok(None));

@@ -17,7 +17,7 @@ use super::{
     bounds::Bounds,
     clock::{self, ClockChange},
     content::ContentFile,
-    encryption,
+    edits, encryption,
     erasure::{self, ErasureChange},
     event::Event,
     forum::{Access, Forum},
@@ -38,6 +38,7 @@ use super::{
     sessions::{Session, SessionKey},
     sites::{Entry, Key, Value},
     state::HubState,
+    subscribers,
     uploads::UploadStep,
 };
 
@@ -126,6 +127,8 @@ pub(super) enum Change {
     ForumEncrypted { forum: ForumId, rows: EncryptedRows, as_of: u64 },
     /// A cluster that has not encrypted anything takes the key of the one that it restores.
     MessageKeyAdopted(MessageKey),
+    /// The hubs take over the list of an older forum's subscribers.
+    SubscribersAdopted { forum: ForumId, list: v1::ForumSubscribers },
     /// The log's time is set back, or confirmed.
     Clock(ClockChange),
     /// Other bounds.
@@ -218,6 +221,7 @@ pub(super) fn evolve(state: &mut HubState, change: Change, events: &mut Vec<Even
         Change::OldPlaintextSet(left) => state.old_plaintext = left,
         Change::ForumEncrypted { forum, rows, as_of } => encryption::finish_pass(state, forum, rows, as_of),
         Change::MessageKeyAdopted(key) => state.message_key = Some(key),
+        Change::SubscribersAdopted { forum, list } => subscribers::adopt(state, forum, list),
         Change::Clock(change) => clock::evolve(state, change),
         Change::BoundsSet(bounds) => state.bounds = bounds,
         Change::Founded => state.founded = true,
@@ -267,6 +271,7 @@ fn accept_loss(state: &mut HubState, forum: ForumId, events: &mut Vec<Event>) {
     if state.forum(forum).and_then(|forum| forum.gap.as_ref()?.missing) != Some(0) {
         if state.level >= level::INVENTORY {
             let newest_id = u32::try_from(state.next_message - 1).unwrap_or(u32::MAX);
+            edits::forget(state, forum);
             state.fingerprints.restart(forum, (state.now.seconds(), newest_id));
         } else {
             state.fingerprints.forget(forum);
@@ -362,6 +367,7 @@ fn reassign(state: &mut HubState, record: Arc<Record>, replicas: Vec<Replica>, e
     let Some(forum) = forum.and_then(|id| state.forum(id)) else { return };
     if forum.replicas != replicas {
         let forum = forum.id;
+        encryption::note_dropped_copies(state, forum, &replicas);
         let left = state.forums.set_replicas(forum, replicas);
         events.push(Event::ReplicasChanged { forum, left });
     }
@@ -379,6 +385,7 @@ fn say_again(state: &mut HubState, record: Arc<Record>, events: &mut Vec<Event>)
 /// Whoever waits for one of the tasks that are dropped is told of them what is told of a task that is never answered.
 fn close(state: &mut HubState, record: Arc<Record>, id: ForumId, events: &mut Vec<Event>) {
     append(state, record, events);
+    encryption::note_dropped_copies(state, id, &[]);
     let Some(forum) = state.forums.remove(id) else { return };
     for task in &forum.open_tasks {
         let Some(record) = state.tasks.close(*task) else { continue };
@@ -438,6 +445,10 @@ fn append_with(
             state.forums.change(forum, now, |forum| {
                 append_to(forum, &record);
                 forum.occupancy.forms = forms.unwrap_or(forum.occupancy.forms);
+                for fact in facts {
+                    edits::follow(forum, fact);
+                    subscribers::follow(forum, fact);
+                }
             });
         }
         None => state.directory_newest = record.id.get(),

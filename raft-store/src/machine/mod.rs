@@ -22,6 +22,7 @@ pub mod deletions;
 mod derived_conversations;
 mod desks;
 mod drafts;
+mod edits;
 mod encryption;
 mod erasure;
 pub mod event;
@@ -65,6 +66,7 @@ mod shared;
 pub mod sites;
 pub mod snapshot;
 pub mod state;
+mod subscribers;
 pub mod tasks;
 pub mod tombstones;
 mod unreadable;
@@ -82,6 +84,8 @@ pub use bounds::Bounds;
 pub use command::{Command, Stamped, Unreadable};
 pub use content::{ContentFile, Manifest};
 pub use drafts::DraftBasis;
+#[doc(hidden)]
+pub use edits::EditedTexts;
 pub use event::Event;
 pub use fingerprints::{Fingerprint, KnownMessages};
 pub use forum::{Access, Forum};
@@ -106,6 +110,8 @@ pub use resumption::{ID_JUMP_MIN, Salvaged};
 pub use row_forms::EncryptedRows;
 pub use sessions::{SessionId, SessionKey, Visitor};
 pub use state::{HubState, NextIds};
+#[doc(hidden)]
+pub use subscribers::update_subscribers;
 pub use uploads::{Upload, Uploads};
 pub use verification::Verification;
 

@@ -4,9 +4,15 @@
 //! counted by id, so reporting the same deletion again and again does not make a forum look empty. Never
 //! reads a text.
 
-use std::collections::BTreeSet;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
-use loop_proto::ids::{HubTime, MessageId};
+use loop_proto::{
+    ids::{HubTime, MessageId},
+    v1,
+};
 
 use super::{open_messages::Step, row_forms::RowForms};
 
@@ -26,13 +32,25 @@ pub struct Occupancy {
     pub empty_since: Option<HubTime>,
     /// Whether its peers have got the messages plain or encrypted.
     pub(super) forms: RowForms,
+    /// The hashes of its edited, encrypted messages, by their ids.
+    pub(super) edits: Arc<BTreeMap<u32, u32>>,
+    /// Who reads the messages to its group user; `None`: only its peers know.
+    pub(super) subscribers: Option<Arc<v1::ForumSubscribers>>,
 }
 
 impl Occupancy {
     /// That of a forum that is opened now.
     pub(super) fn of_new_forum(now: HubTime) -> Self {
         let finished = Some(BTreeSet::new());
-        Self { finished_ever: 0, finished, unfinished: 0, empty_since: Some(now), forms: RowForms::default() }
+        Self {
+            finished_ever: 0,
+            finished,
+            unfinished: 0,
+            empty_since: Some(now),
+            forms: RowForms::default(),
+            edits: Arc::default(),
+            subscribers: None,
+        }
     }
 
     /// Whether there is a finished message.

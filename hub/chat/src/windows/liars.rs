@@ -39,7 +39,7 @@ pub(super) fn with_forum(more: impl IntoIterator<Item = Body>) -> HubState {
     with_forum_at(level::KNOWN, more)
 }
 
-fn with_forum_at(level: u32, more: impl IntoIterator<Item = Body>) -> HubState {
+pub(super) fn with_forum_at(level: u32, more: impl IntoIterator<Item = Body>) -> HubState {
     let mut state = HubState::new(Bounds::STANDARD);
     let first = [
         Body::RaiseLevel(v1::RaiseLevel { level }),

@@ -10,16 +10,16 @@ use loop_hub_fleet::mesh::{
 use loop_hub_gateway::CallError;
 use loop_proto::{
     ids::{ForumId, PeerId},
-    v1::{self, command::Body},
+    v1::{self, command::Body, extension::Command, fact::Kind},
 };
-use loop_raft_store::machine::HubState;
+use loop_raft_store::machine::{HubState, level, snapshot};
 use tokio::time::{Instant, advance};
 
 use super::{
     Windows,
     check::{DAMAGED, Page, Which},
     compare::Differences,
-    liars::{FORUM, with_forum},
+    liars::{FORUM, with_forum, with_forum_at},
     question::Question,
     tests::open,
 };
@@ -125,10 +125,14 @@ async fn a_volunteer_gives_no_second_opinion_on_a_confidential_question() {
 /// A forum that peers 1 and 2 hold.
 const SHARED: u32 = FORUM + 1;
 
-fn with_shared_forum() -> HubState {
+/// At this level, the state has no list of subscribers yet.
+const OLD: u32 = level::SUBSCRIBERS - 1;
+const BEFORE_FINGERPRINTS: u32 = 8;
+
+fn with_shared_forum(level: u32, more: Vec<Body>) -> HubState {
     let peer = v1::RegisterPeer { secret_hash: vec![2; 32].into(), ..Default::default() };
     let forum = v1::OpenForum { key: vec![8; 16].into(), replicas: vec![1, 2], ..Default::default() };
-    with_forum([Body::RegisterPeer(peer), Body::OpenForum(forum)])
+    with_forum_at(level, [Body::RegisterPeer(peer), Body::OpenForum(forum)].into_iter().chain(more))
 }
 
 /// Connects a peer that names this group user and these subscribers.
@@ -158,7 +162,7 @@ async fn one_of_two_volunteers_cannot_make_anybody_a_subscriber() {
     ] {
         let mesh = lone_mesh();
         connect_listing(&mesh, 1, SHARED, said);
-        let (windows, _state) = open(mesh.clone(), with_shared_forum());
+        let (windows, _state) = open(mesh.clone(), with_shared_forum(OLD, Vec::new()));
         assert_eq!(subscribers(&windows, SHARED).await, [0; 0], "{case}: the second copy is away");
 
         connect_listing(&mesh, 2, SHARED, (9, &[1]));
@@ -171,17 +175,113 @@ async fn one_of_two_volunteers_cannot_make_anybody_a_subscriber() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_only_copy_is_believed_unless_it_names_an_author_as_the_group() {
+async fn the_only_copy_of_an_old_forum_is_believed_unless_it_names_an_author_as_the_group() {
     let ids = v1::SetIdsApart { message_first: 3000, message_last: 3000, user_first: 500, user_last: 501 };
     let row = Row { author_id: Some(500), status: v1::MessageStatus::Final.into(), ..private(3000, "hello") };
-    let rows = vec![v1::Fact { kind: Some(v1::fact::Kind::MessageStored(row)) }];
+    let rows = vec![v1::Fact { kind: Some(Kind::MessageStored(row)) }];
     let store = v1::StoreRows { forum_id: FORUM, rows, newest_record: 0 };
-    let state = with_forum([Body::SetIdsApart(ids), Body::StoreRows(store)]);
+    let state = with_forum_at(OLD, [Body::SetIdsApart(ids), Body::StoreRows(store)]);
 
     for (group, expected) in [(501, &[1][..]), (500, &[])] {
         let mesh = lone_mesh();
         connect_listing(&mesh, 1, FORUM, (group, &[1]));
         let (windows, _state) = open(mesh, state.clone());
         assert_eq!(subscribers(&windows, FORUM).await, expected);
+    }
+}
+
+fn store(forum_id: u32, row: Kind) -> Body {
+    Body::StoreRows(v1::StoreRows { forum_id, rows: vec![v1::Fact { kind: Some(row) }], newest_record: 0 })
+}
+
+fn subscribe(forum_id: u32, user_id: u32, active: bool) -> Body {
+    Body::Subscribe(v1::Subscribe { forum_id, user_id, active, ..Default::default() })
+}
+
+fn restarted(state: &HubState) -> HubState {
+    snapshot::decode(&snapshot::encode(state)).unwrap()
+}
+
+#[tokio::test(start_paused = true)]
+async fn all_copies_together_can_add_no_subscriber_and_change_no_rule() {
+    for id in [FORUM, SHARED] {
+        let honest = v1::ForumStored { id, group_user_id: Some(9), ..Default::default() };
+        let history = vec![
+            store(id, Kind::ForumStored(honest)),
+            subscribe(id, 1, true),
+            subscribe(id, 2, true),
+            subscribe(id, 2, false),
+        ];
+        let forged = v1::ForumStored {
+            id,
+            group_user_id: Some(3),
+            subscribers_limit: Some("liar.example".into()),
+            password_hash: Some("0".repeat(32)),
+            ..Default::default()
+        };
+        let subscription =
+            |user_id| v1::SubscriptionStored { forum_id: id, user_id, active: true, sms: false };
+        let lie = v1::RowsReply {
+            forum: Some(forged),
+            subscriptions: [1, 2, 6].map(subscription).into(),
+            ..reply(Vec::new())
+        };
+        let mesh = lone_mesh();
+        for peer in [1, 2] {
+            let lie = lie.clone();
+            connect(&mesh, peer, move |_| Some(lie.clone()));
+        }
+
+        let (windows, _state) = open(mesh, restarted(&with_shared_forum(level::KNOWN, history)));
+        assert_eq!(subscribers(&windows, id).await, [1]);
+        let row = windows.read(ForumId::new(id), soon(), |view| Ok(view.window.unwrap().forum().cloned()));
+        let row = row.await.unwrap().unwrap();
+        assert_eq!(row.group_user_id, Some(9));
+        assert_eq!(row.subscribers_limit.unwrap_or_default(), "");
+        assert_eq!(row.password_hash, None);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_old_forums_subscribers_are_adopted_once_with_the_changes_since_they_were_read() {
+    let adopt = |user_ids| {
+        let subscribers = Some(v1::ForumSubscribers { user_ids, ..Default::default() });
+        let read_at = with_forum_at(OLD, []).newest();
+        Command::AdoptSubscribers(v1::AdoptSubscribers { forum_id: FORUM, read_at, subscribers }).into_body()
+    };
+    let upgrade = Body::RaiseLevel(v1::RaiseLevel { level: level::KNOWN });
+    let history =
+        [upgrade, subscribe(FORUM, 2, false), subscribe(FORUM, 3, true), adopt(vec![1, 2]), adopt(vec![6])];
+
+    let mesh = lone_mesh();
+    connect_listing(&mesh, 1, FORUM, (9, &[1, 2, 3, 6]));
+    let (windows, _state) = open(mesh, with_forum_at(OLD, history));
+    assert_eq!(subscribers(&windows, FORUM).await, [1, 3]);
+}
+
+#[tokio::test]
+async fn the_ciphertext_from_before_an_edit_is_refused_without_a_fingerprint() {
+    let version = |id, text: &str, mark: &str| Row {
+        html: format!("{text}{mark}"),
+        status: v1::MessageStatus::Final.into(),
+        ..private(id, text)
+    };
+    let mark = " <em title='Edited'>(edited)</em>";
+    let versions = [version(5, "at one", ""), version(5, "at two", mark), version(5, "at three", mark)];
+
+    // The forum has a message from before there were fingerprints, so none of this age gets one.
+    let before = [
+        store(FORUM, Kind::MessageStored(version(4, "hello", ""))),
+        Body::RaiseLevel(v1::RaiseLevel { level: level::KNOWN }),
+    ];
+    let edits = versions.clone().map(|row| store(FORUM, Kind::MessageStored(row)));
+    let state = restarted(&with_forum_at(BEFORE_FINGERPRINTS, before.into_iter().chain(edits)));
+    assert_eq!(state.known_messages(forum()).unwrap().count(), 0);
+
+    for row in versions {
+        let (windows, _state) = open(sending(encrypted(&state, row.clone())), state.clone());
+        let read = windows.row(Grant::of_hub(forum()), 5, soon()).await;
+        let expected = if row.text == "at three" { Ok(row.text) } else { Err(DAMAGED) };
+        assert_eq!(read.map(|row| row.unwrap().text), expected);
     }
 }

@@ -2,7 +2,8 @@
 //!
 //! Subscribers read the private messages to the forum's *group user*, and no fingerprint covers either. A volunteer who could list
 //! itself as a subscriber, or name its victim as the group user, would have the hub decrypt those messages for it. So a subscription
-//! enters a window only if the state or a second copy confirms it.
+//! enters a window only if the state's own list has it. A forum from before the upgrade may lack that list, and then a second copy must
+//! confirm the subscription.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -10,6 +11,7 @@ use loop_hub_gateway::CallError;
 use loop_proto::{
     ids::{ForumId, PeerId},
     sites::Scope,
+    v1,
 };
 use loop_raft_store::machine::{Forum, HubState, sites::SiteRole};
 use tokio::time::Instant;
@@ -87,6 +89,10 @@ impl Windows {
         let state = &self.cache.state;
         let mut unconfirmed = state.read(|state| {
             let forum = state.forum(forum).filter(|_| !state.is_trusted(sender));
+            if let Some(list) = forum.and_then(Forum::subscribers) {
+                correct(page, list);
+                return Unconfirmed::default();
+            }
             forum.map(|forum| Unconfirmed::of(state, forum, page)).unwrap_or_default()
         });
         if unconfirmed.is_empty() {
@@ -97,7 +103,7 @@ impl Windows {
         let until = Instant::now() + CONFIRMED_WITHIN + self.rows.hub_rtt() * 2;
         if !others.is_empty() {
             self.rows.wait_for_any(&others, until).await;
-        } else if !Rules::of(page).group.is_some_and(|group| state.read(|state| is_person(state, group))) {
+        } else if !Rules::of(page).group.is_some_and(|group| state.read(|state| state.is_person(group))) {
             // The only copy is believed, because a server with one peer could otherwise have no subscribers.
             return None;
         }
@@ -161,6 +167,20 @@ impl Windows {
     }
 }
 
+/// Overrules a page with the state's list. If the page is ahead of the state, the log brings the rest to its window.
+fn correct(page: &mut Page, list: &v1::ForumSubscribers) {
+    page.subscriptions.retain(|row| !row.active || list.user_ids.binary_search(&row.user_id).is_ok());
+    if let Some(row) = &mut page.forum {
+        row.group_user_id = list.group_user_id;
+        if row.subscribers_limit.as_deref().unwrap_or_default() != list.domain {
+            row.subscribers_limit = Some(list.domain.clone());
+        }
+        if !list.has_password {
+            row.password_hash = None;
+        }
+    }
+}
+
 fn subscribers(page: &Page) -> impl Iterator<Item = u32> {
     page.subscriptions.iter().filter(|row| row.active).map(|row| row.user_id)
 }
@@ -172,11 +192,4 @@ fn second_copies(state: &HubState, forum: ForumId, sender: PeerId) -> Vec<PeerId
     let (independent, related): (Vec<_>, Vec<_>) =
         others.partition(|peer| state.is_trusted(*peer) || owner(*peer) != owner(sender));
     if independent.is_empty() { related } else { independent }
-}
-
-/// Whether a user has an account, or has written something. A group user has neither.
-fn is_person(state: &HubState, user: u32) -> bool {
-    // A forum that is not indexed is listed for everybody, from message 0 on.
-    let has_written = state.authors().forums_of(user).iter().any(|(_, above)| *above > 0);
-    has_written || state.accounts().of_user(user).is_some()
 }

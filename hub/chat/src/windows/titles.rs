@@ -18,6 +18,20 @@ impl Windows {
         forum: ForumId,
         deadline: Instant,
     ) -> Result<(Option<v1::ForumStored>, Vec<u32>), CallError> {
+        let (row, mut users) = self.head_of_copy(forum, deadline).await?;
+        // An erasure must also end a subscription that this copy leaves out.
+        let listed = self.cache.state.read(|state| Some(state.forum(forum)?.subscribers()?.user_ids.clone()));
+        users.extend(listed.unwrap_or_default());
+        users.sort_unstable();
+        users.dedup();
+        Ok((row, users))
+    }
+
+    async fn head_of_copy(
+        &self,
+        forum: ForumId,
+        deadline: Instant,
+    ) -> Result<(Option<v1::ForumStored>, Vec<u32>), CallError> {
         let slot = self.cache.table.lock().get(forum);
         // An erasure must also end the subscriptions that an unconfirmed window lacks.
         let current = slot.filter(|slot| slot.reconfirm_at.get().is_none()).and_then(|slot| {

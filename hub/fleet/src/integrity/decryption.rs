@@ -2,7 +2,7 @@
 
 use loop_atomjump::encryption::{self, MessageKey};
 use loop_proto::v1;
-use loop_raft_store::machine::{EncryptedRows, Forum, HubState};
+use loop_raft_store::machine::{EditedTexts, EncryptedRows, Forum, HubState};
 
 /// The form in which a peer has sent a row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -11,7 +11,7 @@ pub enum RowForm {
     Plain,
     /// It was ciphertext, and is decrypted now.
     Encrypted,
-    /// It is ciphertext that was altered or belongs to another row. It is still encrypted.
+    /// It is ciphertext that was altered, belongs to another row, or was replaced by an edit. It is still encrypted.
     Undecryptable,
     /// It was plaintext, although all such rows of its forum are encrypted.
     UnexpectedPlain,
@@ -23,6 +23,7 @@ pub struct RowDecryptor {
     key: Option<MessageKey>,
     /// No up-to-date copy has these rows in plaintext.
     always_encrypted: EncryptedRows,
+    edited: EditedTexts,
 }
 
 impl RowDecryptor {
@@ -30,18 +31,24 @@ impl RowDecryptor {
     pub fn new(state: &HubState, forum: &Forum) -> Self {
         let always_encrypted =
             if state.needs_encryption(forum) { EncryptedRows::None } else { state.rows_to_encrypt(forum) };
-        Self { key: state.message_key().cloned(), always_encrypted }
+        Self { key: state.message_key().cloned(), always_encrypted, edited: EditedTexts::of(state, forum) }
     }
 
     /// Decrypts a row in place, if that is needed and possible.
     pub fn decrypt(&self, row: &mut v1::MessageStored) -> RowForm {
         if encryption::is_encrypted(row) {
             let decrypted = encryption::decrypt(self.key.as_ref(), row);
+            if let Some(key) = &self.key
+                && decrypted.is_ok()
+                && self.edited.is_superseded(row)
+            {
+                key.encrypt(row);
+                return RowForm::Undecryptable;
+            }
             return decrypted.map_or(RowForm::Undecryptable, |()| RowForm::Encrypted);
         }
         // A typing notice without any text is never encrypted.
-        let is_blank =
-            row.status() == v1::MessageStatus::Typing && row.text.is_empty() && row.html.is_empty();
+        let is_blank = row.status() == v1::MessageStatus::Typing && encryption::is_blank(row);
         if self.always_encrypted.covers(row) && !is_blank { RowForm::UnexpectedPlain } else { RowForm::Plain }
     }
 }

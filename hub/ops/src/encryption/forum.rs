@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use loop_atomjump::{ROW_BYTES_MAX, anonymize, encryption, import};
+use loop_atomjump::{anonymize, encryption, import};
 use loop_hub_consensus::log::ProposeError;
 use loop_hub_fleet::integrity::Checker;
 use loop_proto::{
@@ -23,13 +23,13 @@ use super::{
     survey::{self, Copies, Survey},
     verdict::{self, Found, Statement},
 };
-use crate::agreement::fresh;
+use crate::{agreement::fresh, batch::rows_that_fit};
 
 /// Messages that are read together, which is one page of a peer.
 const READ_AT_ONCE: usize = 500;
 /// The size of one command. Encryption pads each row, and adds a third.
 const BATCH_ROWS: usize = 48;
-const BATCH_BYTES: usize = 20 << 10;
+const BATCH_BYTES: u64 = 20 << 10;
 /// The time that a peer gets for the writes that were open when the pass began.
 const OPEN_TASKS_WITHIN: Duration = Duration::from_secs(1);
 /// A peer that takes so long and sends no copy is not asked about the next forums.
@@ -69,6 +69,7 @@ pub(super) async fn rewrite(
         }
     }
     let are_enough = survey::are_enough(&surveys, copies);
+    adopt_subscribers(cx, id, as_of, &surveys).await?;
     let mut due: Vec<u32> = surveys.into_iter().flat_map(|survey| survey.due).collect();
     due.sort_unstable();
     due.dedup();
@@ -82,6 +83,33 @@ pub(super) async fn rewrite(
         _ if !are_enough => Err(Unfinished::TooFewCopies),
         Some(message) => Err(Unfinished::Message(message)),
         None => Ok(v1::ForumEncrypted { forum_id: id.get(), as_of, all_rows: rows == EncryptedRows::All }),
+    }
+}
+
+/// Gives the state the subscribers of a forum from before the upgrade, so that no volunteer can add to them later.
+async fn adopt_subscribers(
+    cx: &PassContext,
+    id: ForumId,
+    read_at: u64,
+    surveys: &[Survey],
+) -> Result<(), Unfinished> {
+    let subscribers = cx.read(id, |state, forum| {
+        let peers = forum.serving().filter_map(|peer| state.peer(peer));
+        let owners: Vec<&str> = peers.map(|peer| peer.owner.as_str()).collect();
+        let may_be_group = |group: Option<u32>| match forum.access.group_user {
+            Some(known) => group == Some(known),
+            None => group.is_none_or(|user| u64::from(user) < state.ids().user && !state.is_person(user)),
+        };
+        survey::agreed_subscribers(surveys, &owners, may_be_group).filter(|_| forum.subscribers().is_none())
+    })?;
+    if subscribers.is_none() {
+        return Ok(());
+    }
+    let command = v1::AdoptSubscribers { forum_id: id.get(), read_at, subscribers };
+    match cx.propose(Command::AdoptSubscribers(command)).await {
+        // A refusal must not hold up the encryption. Hubs then go on asking a second copy about the subscribers.
+        Ok(()) | Err(ProposeError::Rejected(_)) => Ok(()),
+        Err(error) => Err(error.into()),
     }
 }
 
@@ -132,7 +160,7 @@ impl Expectation {
         let verify = |known: &KnownMessages| known.verify(&row, self.fingerprints.get(&row.id));
         let verification = self.known.as_ref().map_or(Verification::Unverifiable, verify);
         let accepted = match verification {
-            _ if encryption::is_encrypted(&row) || row.encoded_len() > ROW_BYTES_MAX => None,
+            _ if encryption::is_encrypted(&row) || row.encoded_len() > import::plain_bytes_max(&row) => None,
             Verification::Verified => Some(row),
             _ if self.tombstones.covers(self.key, row.id, row.shouted_at_s) => return Found::Nothing,
             Verification::Unverifiable => import::sanitized(row).ok(),
@@ -219,10 +247,5 @@ async fn store(
 
 /// Returns how many of these go into the next command, which is at least one.
 pub(super) fn batch_len(rows: &[impl Message]) -> usize {
-    let mut bytes = 0;
-    let fitting = rows.iter().take(BATCH_ROWS).take_while(|row| {
-        bytes += row.encoded_len();
-        bytes <= BATCH_BYTES
-    });
-    fitting.count().max(1)
+    rows_that_fit(rows, BATCH_BYTES).min(BATCH_ROWS)
 }

@@ -14,7 +14,7 @@ use loop_proto::{
     ids::{ForumId, PeerId},
     v1::{self, fact::Kind},
 };
-use loop_raft_store::machine::EncryptedRows;
+use loop_raft_store::machine::{EncryptedRows, update_subscribers};
 use tokio::time::sleep;
 
 use super::context::{PassContext, Unfinished};
@@ -38,6 +38,9 @@ pub(super) struct Survey {
     /// Whether it has all messages that the fingerprints know.
     is_intact: bool,
     has_ciphertext: bool,
+    subscribers: v1::ForumSubscribers,
+    /// The owner of the copy's peer.
+    owner: String,
 }
 
 /// What the state says about a forum's copies.
@@ -62,10 +65,12 @@ impl Survey {
 
         let key = cx.log.read(|state| state.message_key().cloned());
         let next_message = cx.log.read(|state| state.ids().message);
-        let mut survey = Self { is_trusted: cx.is_trusted(peer), ..Self::default() };
+        let owner = cx.log.read(|state| Some(state.peer(peer)?.owner.clone())).unwrap_or_default();
+        let mut survey = Self { is_trusted: cx.is_trusted(peer), owner, ..Self::default() };
         let read = move || -> io::Result<Self> {
             let mut count = 0;
             let damage = expected.read(bytes, &mut |row| {
+                update_subscribers(&mut survey.subscribers, row);
                 let Kind::MessageStored(row) = row else { return Ok(()) };
                 count += 1;
                 if count > rows_ever + NEWER_ROWS_MAX || u64::from(row.id) >= next_message {
@@ -83,13 +88,12 @@ impl Survey {
     fn add(&mut self, row: &v1::MessageStored, rows: EncryptedRows, key: Option<&MessageKey>) {
         let is_encrypted = encryption::is_encrypted(row);
         self.has_ciphertext |= is_encrypted;
-        let is_blank = row.text.is_empty() && row.html.is_empty();
-        let is_readable = !is_encrypted && !is_blank && rows.covers(row);
+        let is_readable = !is_encrypted && !encryption::is_blank(row) && rows.covers(row);
 
         // An edit since the upgrade has encrypted its row, but has left the addresses in it.
         let mut plain = row.clone();
         let is_due =
-            is_readable || encryption::decrypt(key, &mut plain).is_ok() && anonymize::message(&mut plain);
+            is_readable || encryption::decrypt(key, &mut plain).is_ok() && anonymize::would_change(&plain);
         if is_due && self.due.len() < IDS_MAX {
             self.due.insert(row.id);
         } else {
@@ -117,6 +121,28 @@ pub(super) fn are_enough(surveys: &[Survey], copies: Copies) -> bool {
     whole.len() >= 2 && whole.iter().any(is_complete) && whole.iter().any(|survey| !survey.is_trusted)
 }
 
+/// Returns the subscribers that an intact trusted copy has, or else those on which most copies and most of their owners agree.
+///
+/// `owners` has one entry for each serving copy. `may_be_group` keeps volunteers from naming a victim as the group user.
+pub(super) fn agreed_subscribers(
+    surveys: &[Survey],
+    owners: &[&str],
+    may_be_group: impl Fn(Option<u32>) -> bool,
+) -> Option<v1::ForumSubscribers> {
+    if let Some(trusted) = surveys.iter().find(|survey| survey.is_trusted && survey.is_intact) {
+        return Some(trusted.subscribers.clone());
+    }
+
+    let distinct = |owners: &[&str]| owners.iter().collect::<BTreeSet<_>>().len();
+    let has_majority = |list: &v1::ForumSubscribers| {
+        let alike = surveys.iter().filter(|survey| survey.subscribers == *list);
+        let voters: Vec<&str> = alike.map(|survey| survey.owner.as_str()).collect();
+        voters.len() * 2 > owners.len() && distinct(&voters) * 2 > distinct(owners)
+    };
+    let mut lists = surveys.iter().map(|survey| &survey.subscribers);
+    lists.find(|list| has_majority(list) && may_be_group(list.group_user_id)).cloned()
+}
+
 /// Cuts a copy of so many rows off if it takes too long. Its digest is then wrong.
 pub(super) fn with_deadline(chunks: CopyStream, rows: u64) -> CopyStream {
     chunks.take_until(sleep(COPY_WITHIN + Duration::from_millis(rows * PER_ROW_MS))).boxed()
@@ -125,6 +151,28 @@ pub(super) fn with_deadline(chunks: CopyStream, rows: u64) -> CopyStream {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn subscribers_are_adopted_from_a_trusted_copy_or_a_majority() {
+        let honest = |owner: &str| Survey { is_intact: true, owner: owner.into(), ..Survey::default() };
+        let liar = |owner: &str, group_user_id| {
+            let subscribers = v1::ForumSubscribers { user_ids: vec![6], group_user_id, ..Default::default() };
+            Survey { subscribers, ..honest(owner) }
+        };
+        let anchor = Survey { is_trusted: true, ..honest("c") };
+
+        for (case, surveys, is_adopted) in [
+            ("an anchor", vec![liar("a", None), liar("b", None), anchor], true),
+            ("a majority", vec![liar("a", None), honest("b"), honest("c")], true),
+            ("a tie", vec![liar("a", None), honest("b")], false),
+            ("two copies of one owner", vec![liar("a", None), liar("a", None), honest("b")], false),
+            ("the only copy names a victim", vec![liar("a", Some(2))], false),
+        ] {
+            let owners: Vec<&str> = surveys.iter().map(|survey| survey.owner.as_str()).collect();
+            let adopted = agreed_subscribers(&surveys, &owners, |group| group != Some(2));
+            assert_eq!(adopted, is_adopted.then(v1::ForumSubscribers::default), "{case}");
+        }
+    }
 
     #[test]
     fn one_volunteer_of_several_cannot_say_that_nothing_is_left() {

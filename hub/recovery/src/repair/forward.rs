@@ -85,6 +85,8 @@ struct Seen {
     ids: BTreeSet<u32>,
     /// Those that do not decrypt.
     unreadable: BTreeMap<u32, (ForumId, v1::MessageStored)>,
+    /// The forums and users of the subscriptions.
+    subscriptions: BTreeSet<(ForumId, u32)>,
 }
 
 /// What one pass over a database finds besides messages.
@@ -93,6 +95,8 @@ struct Survey {
     forums: BTreeMap<ForumKey, v1::ForumStored>,
     /// For each forum, the messages that are encrypted without having a recipient. It was closed to strangers when they were written.
     of_closed_forums: BTreeMap<u32, Vec<u32>>,
+    /// The subscriptions, by the ids that their forums have in this database.
+    subscriptions: BTreeMap<u32, Vec<v1::SubscriptionStored>>,
     erased_users: Vec<u32>,
     last_message: u32,
     last_user: u32,
@@ -107,6 +111,9 @@ impl Survey {
                     if let Some(key) = key_of(&row) {
                         found.forums.entry(key).or_insert(row);
                     }
+                }
+                Row::SubscriptionStored(row) => {
+                    found.subscriptions.entry(row.forum_id).or_default().push(row);
                 }
                 Row::UserStored(row) => {
                     found.last_user = found.last_user.max(row.id);
@@ -156,9 +163,14 @@ impl Forward<'_> {
         let mut seen = Seen::default();
         for (database, survey) in databases.iter().zip(&surveys) {
             let wanted = survey.forums.iter().filter(|(key, _)| !settled.contains(*key));
-            let ids =
+            let ids: BTreeMap<u32, ForumId> =
                 wanted.filter_map(|(key, row)| Some((row.id, self.state.forum_by_key(*key)?))).collect();
             self.messages(database, &ids, &mut seen)?;
+            for (id, rows) in &survey.subscriptions {
+                if let Some(forum) = ids.get(id) {
+                    self.store_subscriptions(*forum, rows, &mut seen)?;
+                }
+            }
             settled.extend(survey.forums.keys().copied().filter(|_| database.damage.is_none()));
         }
         self.unreadable_messages(databases, seen.unreadable)?;
@@ -318,6 +330,26 @@ impl Forward<'_> {
             .with_context(|| format!("cannot store rows of {forum}"))?;
         // Stored messages take a forum from its owner, as an import needs it.
         self.apply(Body::ChangeForum(v1::ChangeForum { forum_id, owner, ..Default::default() }))
+    }
+
+    /// Tells the state who has subscribed or left in the lost time.
+    fn store_subscriptions(
+        &mut self,
+        forum: ForumId,
+        rows: &[v1::SubscriptionStored],
+        seen: &mut Seen,
+    ) -> Result<()> {
+        const ROWS_AT_ONCE: usize = 256;
+
+        let users = 1..self.state.ids().user;
+        let rows: Vec<Row> = rows
+            .iter()
+            .filter(|row| users.contains(&u64::from(row.user_id)))
+            .filter(|row| self.state.tombstones().of_user(row.user_id).is_none())
+            .filter(|row| seen.subscriptions.insert((forum, row.user_id)))
+            .map(|row| Row::SubscriptionStored(v1::SubscriptionStored { forum_id: forum.get(), ..*row }))
+            .collect();
+        rows.chunks(ROWS_AT_ONCE).try_for_each(|rows| self.store(forum, rows.to_vec()))
     }
 
     /// Stores messages, and enters the new ones in their site's inbox.

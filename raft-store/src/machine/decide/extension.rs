@@ -2,7 +2,7 @@
 
 use loop_proto::v1::extension::Command;
 
-use super::{super::state::HubState, backup, decision::Decided, erasure, rewriting};
+use super::{super::state::HubState, backup, decision::Decided, erasure, rewriting, subscribers};
 
 pub(in super::super) fn decide(state: &HubState, command: Command) -> Decided {
     match command {
@@ -11,6 +11,7 @@ pub(in super::super) fn decide(state: &HubState, command: Command) -> Decided {
         Command::Redact(command) => erasure::redact_early(state, &command.records),
         Command::ForumEncrypted(command) => rewriting::forum_encrypted(state, command),
         Command::PeersScrubbed(command) => rewriting::peers_scrubbed(state, &command),
+        Command::AdoptSubscribers(command) => subscribers::adopt(state, command),
         Command::AdoptMessageKey(key) => backup::adopt_message_key(state, &key),
     }
 }

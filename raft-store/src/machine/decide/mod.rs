@@ -28,6 +28,7 @@ mod rewriting;
 mod session;
 mod settings;
 mod sites;
+mod subscribers;
 mod tasks;
 mod uploads;
 mod withdrawals;
