@@ -24,8 +24,8 @@ pub const VERIFIED_HEADER: &str = "loop-verified";
 #[doc(hidden)]
 pub const DECRYPTS_HEADER: &str = "loop-decrypts";
 
-/// Longest piece, bytes.
-const PART_BYTES_MAX: usize = 64 << 10;
+/// The size of the longest piece. It holds the largest encrypted row.
+const PART_BYTES_MAX: usize = 96 << 10;
 const DAMAGED: &str = "it is damaged: write it anew";
 /// First bytes of every such file.
 const BEGIN: &[u8; 14] = b"loop-import 1\n";
@@ -44,7 +44,7 @@ impl<W: Write> ImportWriter<W> {
     pub fn part(&mut self, part: &v1::ImportPart) -> io::Result<u64> {
         let part = part.encode_to_vec();
         let length = u32::try_from(part.len()).ok().filter(|_| part.len() <= PART_BYTES_MAX);
-        let length = length.ok_or_else(|| io::Error::other("a piece of more than 64 KiB"))?;
+        let length = length.ok_or_else(|| io::Error::other("a piece of more than 96 KiB"))?;
         self.0.write_all(&length.to_be_bytes())?;
         self.0.write_all(&part)?;
         Ok(u64::from(length) + 4)

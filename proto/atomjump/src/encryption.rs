@@ -12,8 +12,8 @@ use ring::hmac::{self, HMAC_SHA256};
 
 /// The text of every encrypted row. A hub finds these rows by asking a peer to search for it.
 pub const MARKER: &str = "[encrypted-v1]";
-/// No row within [`crate::ROW_BYTES_MAX`] is larger than this when it is encrypted.
-pub const ENCRYPTED_ROW_BYTES_MAX: usize = 58_000;
+/// No row is larger than this when it is encrypted. The largest is a placeholder, which has another ciphertext in it.
+pub const ENCRYPTED_ROW_BYTES_MAX: usize = 84_000;
 
 /// Envelopes of all versions begin with this.
 const PREFIX: &str = "<encrypted ";
@@ -151,6 +151,12 @@ pub fn has_recipient(row: &v1::MessageStored) -> bool {
     !row.whisper_to_address.is_empty()
 }
 
+/// Returns whether a row has neither text nor markup. It stands in for an unfinished message, and hubs do not encrypt it.
+#[doc(hidden)]
+pub fn is_blank(row: &v1::MessageStored) -> bool {
+    row.text.is_empty() && row.html.is_empty()
+}
+
 /// Returns the key id and the payload of a well-formed encrypted row.
 fn parse_envelope(row: &v1::MessageStored) -> Option<(&str, &str)> {
     let inside = row.html.strip_prefix(PREFIX)?.strip_suffix('>')?;
@@ -272,9 +278,9 @@ mod tests {
     #[test]
     fn short_messages_have_one_size_and_the_longest_fits() {
         assert_eq!(encrypted("yes", "yes").html.len(), encrypted("no, never", "no, never").html.len());
-        for length in [1, 32_769, ROW_BYTES_MAX] {
+        for length in [1, 32_769, ROW_BYTES_MAX, import::PLACEHOLDER_BYTES_MAX] {
             let row = encrypted("", &"x".repeat(length));
-            let other_columns = ROW_BYTES_MAX - length;
+            let other_columns = import::PLACEHOLDER_BYTES_MAX - length;
             assert!(row.text.len() + row.html.len() + other_columns < ENCRYPTED_ROW_BYTES_MAX);
         }
     }

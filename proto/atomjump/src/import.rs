@@ -14,10 +14,15 @@ use crate::{
     markup::is_harmless,
     new_rows,
     text::{self, Author, Links, Rules, shouted},
+    view::ROW_BYTES_MAX,
 };
 
-/// Most bytes of all texts of one message. The rest of a row is for its numbers.
-const TEXTS_BYTES_MAX: usize = crate::view::ROW_BYTES_MAX - 128;
+/// So many bytes of a row are kept free for its numbers.
+const NUMBERS_BYTES: usize = 128;
+/// In the markup of a placeholder (see `unreadable.rs`), this precedes the ciphertext.
+pub(crate) const BEFORE_CIPHERTEXT: &str = "<i title='Ciphertext ";
+/// A placeholder of this size holds the ciphertext of the longest message, and still fits into one record of the log.
+pub(crate) const PLACEHOLDER_BYTES_MAX: usize = 60_000;
 /// Longest of the texts that AtomJump keeps beside them, characters.
 const SHORT_CHARS_MAX: usize = 255;
 
@@ -40,6 +45,12 @@ pub fn message(row: v1::MessageStored) -> Result<v1::MessageStored, &'static str
     why_useless(&row).map_or_else(|| sanitized(row), Err)
 }
 
+/// Returns how large this unencrypted row may be.
+#[doc(hidden)]
+pub fn plain_bytes_max(row: &v1::MessageStored) -> usize {
+    if row.html.contains(BEFORE_CIPHERTEXT) { PLACEHOLDER_BYTES_MAX } else { ROW_BYTES_MAX }
+}
+
 /// The message with harmless markup, or why hubs could not show it.
 pub fn sanitized(row: v1::MessageStored) -> Result<v1::MessageStored, &'static str> {
     // Old rows may hold anything, and browsers take it as it is.
@@ -54,7 +65,7 @@ pub fn sanitized(row: v1::MessageStored) -> Result<v1::MessageStored, &'static s
         &row.latitude,
         &row.longitude,
     ];
-    match texts.into_iter().map(String::len).sum::<usize>() <= TEXTS_BYTES_MAX {
+    match texts.into_iter().map(String::len).sum::<usize>() + NUMBERS_BYTES <= plain_bytes_max(&row) {
         true => Ok(row),
         false => Err("they have more than 39,872 bytes with their markup, which is the limit"),
     }
@@ -411,7 +422,7 @@ mod tests {
     fn what_nobody_may_see_stays_behind_and_so_does_what_could_run() {
         let typing = v1::MessageStored { status: MessageStatus::Typing.into(), ..written() };
         let to_nobody = v1::MessageStored { whisper_to_address: "192.1.1.1".into(), ..written() };
-        let long = v1::MessageStored { text: "x".repeat(TEXTS_BYTES_MAX), ..written() };
+        let long = v1::MessageStored { text: "x".repeat(ROW_BYTES_MAX - NUMBERS_BYTES), ..written() };
         for row in [v1::MessageStored { active: false, ..written() }, typing, to_nobody, long] {
             assert!(message(row.clone()).is_err() && taken(row, 100).is_none());
         }

@@ -11,13 +11,13 @@ use loop_proto::{
 use crate::{
     encryption::{DecryptError, MARKER, MessageKey, is_encrypted},
     escape,
-    import::{Raised, sanitized},
+    import::{BEFORE_CIPHERTEXT, Raised, sanitized},
 };
 
 /// What readers see in place of the text.
 pub const NOTICE: &str = "[This message cannot be decrypted.]";
 /// These enclose the ids to which the ciphertext is bound, and the envelope without its brackets.
-const OPEN: &str = "<i title='Ciphertext ";
+const OPEN: &str = BEFORE_CIPHERTEXT;
 const CLOSE: &str = "'></i>";
 
 /// Whether a row of a file was encrypted by hubs. A dump of AtomJump may have any markup, so the text must say so too.
@@ -34,7 +34,7 @@ pub fn decrypt_with(keys: &[MessageKey], row: &mut v1::MessageStored) -> Result<
     attempts.find(|result| *result != Err(DecryptError::OtherKey)).unwrap_or(Err(DecryptError::OtherKey))
 }
 
-/// Makes the placeholder for an encrypted row. It has only the notice if the ciphertext is malformed, or too long for a message.
+/// Makes the placeholder for an encrypted row. It has only the notice if the ciphertext is malformed, or longer than that of any post.
 pub fn placeholder(row: v1::MessageStored) -> v1::MessageStored {
     let text = format!("{}: {NOTICE}", row.author_name);
     let notice = escape::attr(&text);
@@ -101,7 +101,7 @@ pub fn original(keys: &[MessageKey], placeholder: &v1::MessageStored) -> Option<
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{annotations::Annotations, markup::is_harmless, restored::restored};
+    use crate::{annotations::Annotations, markup::is_harmless, restored::restored, view::ROW_BYTES_MAX};
 
     fn keys() -> [MessageKey; 2] {
         [[1; 32], [2; 32]].map(MessageKey::new)
@@ -152,8 +152,18 @@ mod tests {
     }
 
     #[test]
+    fn the_longest_message_is_kept() {
+        // A placeholder repeats its author's name, and escapes these characters.
+        let mut written = v1::MessageStored { author_name: "\"".repeat(100), ..whisper(9, 414, &[]) };
+        written.text = "x".repeat(ROW_BYTES_MAX - 400);
+
+        let kept = without_key(written.clone());
+        assert_eq!(original(&keys(), &kept), Some(written));
+    }
+
+    #[test]
     fn a_ciphertext_that_no_message_can_hold_leaves_only_the_notice() {
-        let long = without_key(v1::MessageStored { text: "x".repeat(35_000), ..whisper(9, 414, &[]) });
+        let long = without_key(v1::MessageStored { text: "x".repeat(50_000), ..whisper(9, 414, &[]) });
         let html = "<encrypted 1 '></i><b>shown</b><i title='>".to_owned();
         let malformed = placeholder(v1::MessageStored { html, ..whisper(9, 414, &[]) });
         for row in [long, malformed] {

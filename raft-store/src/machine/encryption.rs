@@ -5,10 +5,10 @@
 
 use std::sync::Arc;
 
-use loop_atomjump::encryption::{MessageKey, is_encrypted};
+use loop_atomjump::encryption::{MessageKey, is_blank, is_encrypted};
 use loop_proto::{
     breakage::Bug,
-    ids::{ForumId, RequestId},
+    ids::{ForumId, PeerId, RequestId},
     v1::{self, fact::Kind},
 };
 
@@ -17,6 +17,7 @@ use super::{
     forum::Forum,
     old_plaintext::OldPlaintext,
     record::Record,
+    replica::Replica,
     row_forms::{EncryptedRows, RowForms},
     state::HubState,
 };
@@ -124,6 +125,33 @@ pub(super) fn finish_pass(state: &mut HubState, forum: ForumId, rows: EncryptedR
     state.forums.change(forum, now, |forum| forum.occupancy.forms.note_rewritten(rows, as_of));
 }
 
+/// Returns what is left to do if the volunteers among `peers` need a scrub that has not begun yet.
+pub(super) fn with_scrub_of(state: &HubState, peers: impl Iterator<Item = PeerId>) -> OldPlaintext {
+    let newest_scrub_ms = state.scrub().map_or(0, |scrub| scrub.as_of_ms);
+    let mut left = state.old_plaintext.clone();
+    left.rewritten_at_ms = state.monotonic_time().0.max(newest_scrub_ms + 1);
+    left.peers.extend(peers.filter(|peer| !state.is_trusted(*peer) && !state.is_removed(*peer)));
+    left
+}
+
+/// Notes that a forum is about to leave all its peers but those in `staying`.
+///
+/// If the background pass has not finished it, its plain rows remain in the free pages of their databases. So a scrub that has
+/// begun earlier must not end the wait for those volunteers.
+pub(super) fn note_dropped_copies(state: &mut HubState, forum: ForumId, staying: &[Replica]) {
+    if state.old_plaintext.peers.is_empty() {
+        return;
+    }
+    let Some(forum) = state.forum(forum).filter(|forum| state.needs_encryption(forum)) else { return };
+
+    let stays = |peer: PeerId| staying.iter().any(|replica| replica.peer == peer);
+    let holders = forum.replicas.iter().map(|replica| replica.peer);
+    let leaving: Vec<PeerId> = holders.filter(|peer| !stays(*peer) && !state.is_trusted(*peer)).collect();
+    if !leaving.is_empty() {
+        state.old_plaintext = with_scrub_of(state, leaving.into_iter());
+    }
+}
+
 /// Encrypts the private rows of a record that is about to join the log. `facts` are those of its body.
 ///
 /// Returns the forms of its forum's rows after this record, or `None` if it has no forum or the cluster has no key.
@@ -170,9 +198,4 @@ fn messages(facts: &[v1::Fact]) -> impl Iterator<Item = &v1::MessageStored> {
         Some(Kind::MessageStored(row)) if !is_blank(row) => Some(row),
         _ => None,
     })
-}
-
-/// A blank row stands in for an unfinished message, and has nothing to hide.
-fn is_blank(row: &v1::MessageStored) -> bool {
-    row.text.is_empty() && row.html.is_empty()
 }

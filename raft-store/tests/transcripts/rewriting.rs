@@ -68,25 +68,55 @@ fn only_a_change_of_the_same_message_stops_a_rewrite() {
     }
 }
 
+/// Returns the report that all volunteers have finished the scrub that the state now waits for.
+fn scrubbed(story: &Story) -> Body {
+    let left = story.state.old_plaintext();
+    let peer_ids = left.peers.iter().map(|peer| peer.get()).collect();
+    Command::PeersScrubbed(v1::PeersScrubbed { peer_ids, rewritten_at_ms: left.rewritten_at_ms }).into_body()
+}
+
+fn users_done() -> Body {
+    Command::RewriteUsers(v1::RewriteUsers { users: Vec::new(), last: true }).into_body()
+}
+
+fn finish_forum(story: &mut Story) {
+    let done = v1::ForumEncrypted { forum_id: FORUM, as_of: story.state.newest(), all_rows: false };
+    assert!(is_taken(story, Command::ForumEncrypted(done).into_body()));
+}
+
+#[test]
+fn a_volunteer_that_drops_an_unfinished_forum_needs_another_scrub() {
+    for (is_closed, is_finished) in [(true, false), (false, false), (true, true), (false, true)] {
+        let mut story = upgraded_from(level::CIRCLE);
+        assert!(is_taken(&mut story, users_done()));
+        if is_finished {
+            finish_forum(&mut story);
+        }
+        let earlier = scrubbed(&story);
+
+        story.later(1000);
+        if is_closed {
+            story.close_forum(FORUM, true);
+        } else {
+            story.remove(FORUM, 3, 0);
+        }
+
+        assert!(is_taken(&mut story, earlier));
+        assert_eq!(story.state.has_old_plaintext(), !is_finished, "{}", story.told());
+    }
+}
+
 #[test]
 fn a_scrub_from_before_the_last_rewrite_clears_no_volunteer() {
-    let scrubbed = |story: &Story| {
-        let left = story.state.old_plaintext();
-        let peer_ids = left.peers.iter().map(|peer| peer.get()).collect();
-        Command::PeersScrubbed(v1::PeersScrubbed { peer_ids, rewritten_at_ms: left.rewritten_at_ms })
-            .into_body()
-    };
-    let users_done = Command::RewriteUsers(v1::RewriteUsers { users: Vec::new(), last: true }).into_body();
     let mut released = Story::with_a_forum(Bounds::default()).at_level(level::CIRCLE);
-    assert!(!is_taken(&mut released, users_done.clone()));
+    assert!(!is_taken(&mut released, users_done()));
 
     let mut story = upgraded_from(level::CIRCLE);
     assert!(story.state.has_old_plaintext());
-    assert!(is_taken(&mut story, users_done));
+    assert!(is_taken(&mut story, users_done()));
     let too_early = scrubbed(&story);
     story.later(1000);
-    let done = v1::ForumEncrypted { forum_id: FORUM, as_of: story.state.newest(), all_rows: false };
-    assert!(is_taken(&mut story, Command::ForumEncrypted(done).into_body()));
+    finish_forum(&mut story);
 
     let in_time = scrubbed(&story);
     for (report, has_plaintext) in [(too_early, true), (in_time, false)] {

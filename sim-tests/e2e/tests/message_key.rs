@@ -177,14 +177,17 @@ async fn a_backup_is_plain_and_its_key_decrypts_what_a_volunteer_gets_later() ->
 async fn messages_without_a_key_are_counted_and_kept_until_it_is_found() -> Result<()> {
     let mut old = Server::start().await?;
     // So many take several requests to decrypt.
-    for number in 1..40 {
+    for number in 1..39 {
         whisper(&old.ann, &old.ben, "tea", &format!("{SECRET} {number}")).await?;
     }
+    // The ciphertext of this one is larger than any plain message.
+    whisper(&old.ann, &old.ben, "tea", &"🫖".repeat(4000)).await?;
     old.stop().await?;
 
     let (rebuilt, report) = old.rebuild("").await?;
     assert!(report.contains("the texts of 40 private messages"), "{report}");
     rebuilt.done("check").await?;
+    assert_eq!(texts(&Person::new(&rebuilt.url, "Cleo", 3)?, "tea").await?.len(), 1);
     let folder = back_up(&rebuilt).await?;
     assert!(has(folder.path(), NOTICE) && !has(folder.path(), SECRET));
     let restored = Installation::standalone().await?;

@@ -6,7 +6,9 @@ pub(super) use loop_atomjump::ROW_BYTES_MAX;
 use loop_atomjump::{
     Row,
     encryption::{ENCRYPTED_ROW_BYTES_MAX, is_encrypted},
-    escape, is_harmless, new_rows,
+    escape,
+    import::plain_bytes_max,
+    is_harmless, new_rows,
 };
 use loop_hub_fleet::integrity::{RowDecryptor, RowForm};
 use loop_hub_gateway::CallError;
@@ -200,7 +202,8 @@ pub(super) fn page(
         return Err("no rows, and yet there are more");
     }
     let is_wanted = |message: &v1::MessageStored| {
-        let bytes_max = if is_encrypted(message) { ENCRYPTED_ROW_BYTES_MAX } else { ROW_BYTES_MAX };
+        let bytes_max =
+            if is_encrypted(message) { ENCRYPTED_ROW_BYTES_MAX } else { plain_bytes_max(message) };
         message.forum_id == asked.forum
             && message.id != 0
             && message.active

@@ -45,8 +45,6 @@ struct Pass {
     /// `None` stands for the table of users.
     failures: BTreeMap<Option<ForumId>, Failure>,
     confined_since: BTreeMap<ForumId, Instant>,
-    /// Whether the last round has left a forum unfinished.
-    has_unfinished: bool,
 }
 
 /// Runs for as long as the hub does.
@@ -87,22 +85,16 @@ impl Pass {
         self.failures.retain(|id, _| id.is_none_or(|id| left.contains(&id)));
         self.confined_since.retain(|id, _| left.contains(id));
 
-        if !left.is_empty() {
-            self.rewrite_all(cx, &left).await?;
-        } else if self.has_unfinished {
-            // That forum was closed or confined instead, so its plaintext is in the free pages of its former peers.
-            ask_for_another_scrub(cx).await?;
-            self.has_unfinished = false;
-        } else {
+        if left.is_empty() {
             note_scrubbed(cx).await?;
+        } else {
+            self.rewrite_all(cx, &left).await?;
         }
         sleep(busy * WALK_PAUSE_FACTOR).await;
         Ok(())
     }
 
     async fn rewrite_all(&mut self, cx: &PassContext, forums: &BTreeSet<ForumId>) -> Result<(), Unfinished> {
-        self.has_unfinished = true;
-        let mut unfinished = forums.len();
         let mut slow = BTreeSet::new();
         let mut rewritten = Vec::new();
         let mut released_at = Instant::now();
@@ -113,10 +105,7 @@ impl Pass {
             tokio::task::coop::consume_budget().await;
             let Some(sources) = self.sources_if_due(cx, id) else { continue };
             match forum::rewrite(cx, id, &sources, &mut slow).await {
-                Ok(done) => {
-                    rewritten.push(done);
-                    unfinished -= 1;
-                }
+                Ok(done) => rewritten.push(done),
                 Err(why) => {
                     tracing::info!(forum = %id, %why, "a forum keeps unencrypted messages for now");
                     self.note_failure(Some(id), sources);
@@ -127,9 +116,7 @@ impl Pass {
                 released_at = Instant::now();
             }
         }
-        release(cx, rewritten).await?;
-        self.has_unfinished = unfinished > 0;
-        Ok(())
+        release(cx, rewritten).await
     }
 
     /// Returns a forum's connected copies, if it is to be tried now.
@@ -181,15 +168,6 @@ async fn release(cx: &PassContext, forums: Vec<v1::ForumEncrypted>) -> Result<()
 
     for done in forums {
         cx.propose(Command::ForumEncrypted(done)).await?;
-    }
-    Ok(())
-}
-
-/// Repeats the last step for the users, after which only a new scrub counts. It does nothing if no volunteer is waited for.
-async fn ask_for_another_scrub(cx: &PassContext) -> Result<(), Unfinished> {
-    let left = cx.log.read(|state| state.old_plaintext().clone());
-    if !left.has_old_users && !left.peers.is_empty() {
-        cx.propose(Command::RewriteUsers(v1::RewriteUsers { users: Vec::new(), last: true })).await?;
     }
     Ok(())
 }

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use loop_atomjump::message_of;
 use loop_proto::{
-    ids::{ForumEpoch, ForumId, MessageId, PeerId},
+    ids::{ForumEpoch, ForumId, MessageId},
     v1::{self, RejectionCode, fact::Kind},
 };
 use prost::Message;
@@ -14,6 +14,7 @@ use prost::Message;
 use super::{
     super::{
         command::REWRITTEN_MAX,
+        encryption::with_scrub_of,
         evolve::Change,
         fingerprints::{Fingerprint, KnownMessages},
         forum::Forum,
@@ -162,15 +163,6 @@ fn scrub_holders(state: &HubState, forum: &Forum) -> Option<Change> {
     let holders = forum.replicas.iter().map(|replica| replica.peer);
     let is_needed = state.is_exposed(forum) || !state.old_plaintext.peers.is_empty();
     is_needed.then(|| Change::OldPlaintextSet(with_scrub_of(state, holders)))
-}
-
-/// Returns what is left to do if the volunteers among `peers` need a scrub that has not begun yet.
-fn with_scrub_of(state: &HubState, peers: impl Iterator<Item = PeerId>) -> OldPlaintext {
-    let newest_scrub_ms = state.scrub().map_or(0, |scrub| scrub.as_of_ms);
-    let mut left = state.old_plaintext.clone();
-    left.rewritten_at_ms = state.monotonic_time().0.max(newest_scrub_ms + 1);
-    left.peers.extend(peers.filter(|peer| !state.is_trusted(*peer) && !state.is_removed(*peer)));
-    left
 }
 
 /// Returns the record with these facts, if there are any. Without a forum, they are the directory's.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use loop_atomjump::import::Renumbering;
+use loop_atomjump::{ROW_BYTES_MAX, import::Renumbering};
 use loop_hub_fleet::integrity::Checker;
 use loop_proto::{
     ids::{ForumId, ForumKey, PeerId},
@@ -18,6 +18,7 @@ use super::{
     erased::Erased,
     piece::{Import, LeftOut, both, owner_of},
 };
+use crate::batch::rows_that_fit;
 
 /// The longest row that hubs show below [`level::COMPLETE_TEXT`].
 const EARLY_ROW_BYTES_MAX: usize = 16 << 10;
@@ -42,6 +43,22 @@ impl Target {
     }
 }
 
+/// Refuses rows that are too large for the oldest hubs that a cluster at this feature level may have.
+fn check_sizes(rows: &[v1::Fact], level: u32) -> Result<(), Status> {
+    let bytes_max = match level {
+        ..level::COMPLETE_TEXT => EARLY_ROW_BYTES_MAX,
+        level::COMPLETE_TEXT..level::ENCRYPTION => ROW_BYTES_MAX,
+        _ => return Ok(()),
+    };
+    if rows.iter().any(|row| row.encoded_len() > bytes_max) {
+        return Err(Status::failed_precondition(format!(
+            "hubs of an earlier version cannot show messages of more than {} KiB: upgrade all hubs, and run this again",
+            bytes_max >> 10
+        )));
+    }
+    Ok(())
+}
+
 impl Import<'_> {
     pub async fn rows(&mut self, mut part: v1::ImportRows) -> Result<LeftOut, Status> {
         let forum = match (part.forum_key.is_empty(), ForumId::new(self.state.forum_id)) {
@@ -49,12 +66,7 @@ impl Import<'_> {
             (false, Some(forum)) => Some(forum),
             (false, None) => return Ok(None),
         };
-        let is_long = |row: &v1::Fact| row.encoded_len() > EARLY_ROW_BYTES_MAX;
-        if part.rows.iter().any(is_long) && self.cx.log.read(HubState::level) < level::COMPLETE_TEXT {
-            return Err(Status::failed_precondition(
-                "hubs of an earlier version cannot show messages of more than 16 KiB: upgrade all hubs, and run this again",
-            ));
-        }
+        check_sizes(&part.rows, self.cx.log.read(HubState::level))?;
         if self.state.backup_of.is_some() {
             // Another hub may have taken the pieces before, and noted the places of their ids.
             fresh(self.cx).await?;
@@ -108,7 +120,8 @@ impl Import<'_> {
         // Placeholders are longer than their ciphertexts, so a piece may need several records.
         let bytes_max = self.cx.log.read(|state| state.bounds().facts_bytes_max);
         while !rest.is_empty() {
-            let rows = take_record(&mut rest, bytes_max);
+            let count = rows_that_fit(&rest, bytes_max);
+            let rows = rest.drain(..count).collect();
             let store = v1::StoreRows { forum_id, rows, newest_record: 0 };
             if self.state.merge.is_some() && self.state.has_end {
                 self.propose(Step::Rows(store), forum).await?;
@@ -317,31 +330,6 @@ async fn held(
     Ok(None)
 }
 
-/// Takes as many of the first rows as fit into a record, and at least one.
-fn take_record(rows: &mut Vec<v1::Fact>, bytes_max: u64) -> Vec<v1::Fact> {
-    let mut bytes = 0;
-    let fits = |row: &&v1::Fact| {
-        bytes += prost::encoding::message::encoded_len(1, *row) as u64;
-        bytes <= bytes_max
-    };
-    let count = rows.iter().take_while(fits).count();
-    rows.drain(..count.max(1)).collect()
-}
-
 fn into_message(row: v1::Fact) -> Option<v1::MessageStored> {
     if let Some(Row::MessageStored(row)) = row.kind { Some(row) } else { None }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_record_is_filled_to_its_last_byte() {
-        let row = v1::MessageStored { text: "x".repeat(200), ..Default::default() };
-        let rows = vec![v1::Fact { kind: Some(Row::MessageStored(row)) }; 3];
-        let bytes = v1::Facts { facts: rows.clone() }.encoded_len() as u64;
-        let taken = [bytes, bytes - 1, 0].map(|bytes_max| take_record(&mut rows.clone(), bytes_max).len());
-        assert_eq!(taken, [3, 2, 1]);
-    }
 }
