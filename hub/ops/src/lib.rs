@@ -5,6 +5,7 @@ pub mod admin;
 mod agreement;
 mod archive;
 mod archive_progress;
+mod batch;
 mod copy_verifier;
 pub mod doctor;
 mod encryption;

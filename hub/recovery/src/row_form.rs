@@ -3,7 +3,7 @@
 //! Fingerprints cover only the plaintext, and the state knows only which kinds of rows a forum has encrypted. Yet the anchor needs the
 //! same bytes as the other replicas, and must not have plaintext that the hubs take for encrypted: volunteers would get copies of it.
 
-use loop_atomjump::encryption::has_recipient;
+use loop_atomjump::encryption::{has_recipient, is_blank};
 use loop_proto::v1;
 use loop_raft_store::machine::{Forum, HubState};
 
@@ -22,11 +22,10 @@ pub enum Form {
 
 impl Form {
     pub fn of(state: &HubState, forum: &Forum, row: &v1::MessageStored) -> Self {
-        let is_blank = row.text.is_empty() && row.html.is_empty();
         let has_encrypted = state.rows_ever_encrypted(forum).covers(row);
         let encrypts_now = state.rows_to_encrypt(forum).covers(row);
         match (has_encrypted, encrypts_now) {
-            _ if is_blank => Self::Plain,
+            _ if is_blank(row) => Self::Plain,
             (false, false) => Self::Plain,
             // A recovery does not tell the state of hidden rows, so no pass may come for them.
             (false, true) if row.active => Self::Pending,

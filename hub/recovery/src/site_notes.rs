@@ -261,6 +261,16 @@ pub fn store_key(state: &HubState, dir: &Path) -> io::Result<()> {
     state.message_key().map_or(Ok(()), |key| message_keys::remember(dir, key))
 }
 
+/// Writes the key and the notes, and returns the ids of the noted sessions. An error in one file does not hold up the other.
+fn store_files(state: &HubState, group: u64, dir: &Path) -> io::Result<Vec<String>> {
+    let key_stored = store_key(state, dir);
+    let notes = SiteNotes::of(state, group);
+    let guests = notes.guests.iter().map(|guest| guest.id.clone()).collect();
+    notes.store(dir)?;
+    key_stored?;
+    Ok(guests)
+}
+
 /// Keeps the notes in `dir` up to date, for the last time after `stop`.
 pub async fn keep(log: &AgreedLog, dir: &Path, stop: &CancellationToken) {
     let (mut noted, mut guests, mut logged) = (None, Vec::<String>::new(), Seldom::default());
@@ -279,12 +289,7 @@ pub async fn keep(log: &AgreedLog, dir: &Path, stop: &CancellationToken) {
             let (state, dir) = (log.read(HubState::clone), dir.to_owned());
             let counts = state.counts();
             pause += PAUSE_PER_ITEM * (counts.forums + counts.sessions + state.sites().len()) as u32;
-            let stored = spawn_blocking(move || {
-                store_key(&state, &dir)?;
-                let notes = SiteNotes::of(&state, group);
-                let guests = notes.guests.iter().map(|guest| guest.id.clone()).collect();
-                notes.store(&dir).map(|()| guests)
-            });
+            let stored = spawn_blocking(move || store_files(&state, group, &dir));
             match stored.await.map_err(io::Error::other).flatten() {
                 Ok(stored) => guests = stored,
                 Err(error) => {
@@ -306,7 +311,25 @@ pub async fn keep(log: &AgreedLog, dir: &Path, stop: &CancellationToken) {
 
 #[cfg(test)]
 mod tests {
+    use loop_raft_store::machine::{bounds::Bounds, level};
+
     use super::*;
+    use crate::commands::apply;
+
+    #[test]
+    fn an_unusable_file_is_reported_and_the_other_is_written() {
+        let mut state = HubState::new(Bounds::default());
+        let raise = v1::RaiseLevel { level: level::ENCRYPTION };
+        apply(&mut state, v1::command::Body::RaiseLevel(raise)).unwrap();
+
+        for (unusable, other) in [(message_keys::FILE, FILE), (FILE, message_keys::FILE)] {
+            let dir = tempfile::tempdir().unwrap();
+            // Not even root can read or replace a folder as if it were a file.
+            fs::create_dir(dir.path().join(unusable)).unwrap();
+            assert!(store_files(&state, 7, dir.path()).is_err(), "{unusable}");
+            assert!(dir.path().join(other).is_file(), "{other}");
+        }
+    }
 
     #[test]
     fn notes_come_back_without_names_and_never_damaged() {

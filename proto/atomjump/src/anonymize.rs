@@ -23,16 +23,29 @@ const NO_ADDRESS: &str = "0.0.0.0";
 /// What stands before the author's address and number in a message's markup.
 pub(crate) const BEFORE_AUTHOR: &str = "<a href='#' onclick='whisper(\"";
 
-/// Anonymizes a message, and returns whether it has changed. An encrypted row is left alone, because it would no longer decrypt.
-pub fn message(row: &mut v1::MessageStored) -> bool {
+/// Returns whether [`message`] would change a row. An encrypted row is left alone, because it would no longer decrypt.
+#[doc(hidden)]
+pub fn would_change(row: &v1::MessageStored) -> bool {
     if is_encrypted(row) {
         return false;
     }
-    let mut has_changed = round_location(row);
-    has_changed |= remove_address(&mut row.author_address);
-    has_changed |= remove_address(&mut row.whisper_to_address);
-    has_changed |= remove_address_from_link(row);
-    has_changed
+    rounded(&row.latitude).is_some()
+        || rounded(&row.longitude).is_some()
+        || is_real_address(&row.author_address)
+        || is_real_address(&row.whisper_to_address)
+        || after_real_link(&row.html).is_some()
+}
+
+/// Anonymizes a message, and returns whether it has changed.
+pub fn message(row: &mut v1::MessageStored) -> bool {
+    if !would_change(row) {
+        return false;
+    }
+    round_location(row);
+    remove_address(&mut row.author_address);
+    remove_address(&mut row.whisper_to_address);
+    remove_address_from_link(row);
+    true
 }
 
 /// Removes a user's real address, and returns whether there was one.
@@ -79,17 +92,16 @@ fn rounded(text: &str) -> Option<f64> {
     (exact.abs() <= FULL_CIRCLE && (degrees - exact).abs() > 0.0).then_some(degrees)
 }
 
-fn round_location(row: &mut v1::MessageStored) -> bool {
+fn round_location(row: &mut v1::MessageStored) {
     let latitude = rounded(&row.latitude);
     let longitude = rounded(&row.longitude);
     if latitude.is_none() && longitude.is_none() {
-        return false;
+        return;
     }
     let latitude = latitude.unwrap_or_else(|| row.latitude.parse().unwrap_or(DEFAULT_PLACE.0));
     let longitude = longitude.unwrap_or_else(|| row.longitude.parse().unwrap_or(DEFAULT_PLACE.1));
     // The Peano codes are computed again, because they give the location to within 600 metres.
     *row = peano::placed(std::mem::take(row), (latitude, longitude));
-    true
 }
 
 fn remove_address(address: &mut String) -> bool {
@@ -101,17 +113,18 @@ fn remove_address(address: &mut String) -> bool {
 }
 
 /// The author's name links to `ADDRESS:USER`, for private replies. The user's number alone decides who gets them.
-fn remove_address_from_link(row: &mut v1::MessageStored) -> bool {
-    let link = row.html.strip_prefix(BEFORE_AUTHOR).and_then(|rest| rest.split_once('"'));
-    let Some((target, rest)) = link else { return false };
-    let address = target.rsplit_once(':').map_or(target, |(address, _)| address);
-    if !is_real_address(address) {
-        return false;
-    }
+fn remove_address_from_link(row: &mut v1::MessageStored) {
+    let Some(rest) = after_real_link(&row.html) else { return };
     // The number comes from the row, because the end of an IPv6 address can look like one.
     let author = row.author_id.filter(|id| *id > 0).map(|id| id.to_string()).unwrap_or_default();
     row.html = format!("{BEFORE_AUTHOR}{NO_ADDRESS}:{author}\"{rest}");
-    true
+}
+
+/// Returns the markup after the target of the author's link, if that target has a real address.
+fn after_real_link(html: &str) -> Option<&str> {
+    let (target, rest) = html.strip_prefix(BEFORE_AUTHOR)?.split_once('"')?;
+    let address = target.rsplit_once(':').map_or(target, |(address, _)| address);
+    is_real_address(address).then_some(rest)
 }
 
 /// Whether the text may be a machine's address. The addresses that the chat makes up decide who reads a message, so they must stay.
@@ -131,6 +144,21 @@ fn is_real_address(text: &str) -> bool {
 mod tests {
     use super::*;
     use crate::request::fake_ip;
+
+    #[test]
+    fn one_revealing_column_is_enough_for_a_change() {
+        let blank = v1::MessageStored::default;
+        for mut row in [
+            v1::MessageStored { latitude: "51.123".into(), ..blank() },
+            v1::MessageStored { longitude: "7.123".into(), ..blank() },
+            v1::MessageStored { author_address: "203.0.113.9".into(), ..blank() },
+            v1::MessageStored { whisper_to_address: "203.0.113.9".into(), ..blank() },
+            v1::MessageStored { html: format!("{BEFORE_AUTHOR}203.0.113.9:4\""), ..blank() },
+        ] {
+            assert!(message(&mut row), "{row:?}");
+            assert!(!would_change(&row), "{row:?}");
+        }
+    }
 
     fn private_row(address: &str, location: (f64, f64)) -> v1::MessageStored {
         let row = v1::MessageStored {

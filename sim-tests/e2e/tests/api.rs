@@ -105,6 +105,14 @@ async fn replies_mentions_private_messages_and_resends() -> Result<()> {
         assert_eq!(status, if sees { 200 } else { 404 });
     }
 
+    // The hub reuses a page without mentions, but only for readers who see the same messages.
+    ann.call("POST messages", json!({"forum": "two", "text": "first", "to": lee.user().await?})).await?;
+    marie.call("POST messages", json!({"forum": "two", "text": "second", "to": lee.user().await?})).await?;
+    for (person, sees) in [(&lee, [true, true]), (&ann, [true, false]), (&marie, [false, true])].repeat(2) {
+        let page = person.api("GET messages?forum=two", "").await?.body;
+        assert_eq!(["first", "second"].map(|text| page.contains(text)), sees, "{}", person.name);
+    }
+
     let mut nobody = Person::new(&hub.url, "Nobody", 4)?;
     nobody.session.clear();
     let post = json!({"forum": "once", "text": "only once", "idempotency_key": "a"});

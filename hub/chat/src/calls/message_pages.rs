@@ -38,7 +38,7 @@ impl Calls {
         })
     }
 
-    /// The same as JSON. Readers share the newest page, as far as all are shown the same.
+    /// The same as JSON. Readers who may see the same messages share the newest page.
     pub fn list_json(
         &self,
         call: ClientCall,
@@ -48,14 +48,16 @@ impl Calls {
         Box::pin(async move {
             let listing = self.listing(call, deadline).await?;
             if let (Some(forum), Span::Newest) = (listing.forum, span) {
-                let key = PageKey { applied_index: self.log.state().applied_index(), limit };
+                let applied_index = self.log.state().applied_index();
                 let shared = |viewer: Viewer<'_>, window: &ForumWindow, view: &HubView<'_>| {
+                    let rows = newest_rows(viewer, window, limit)?;
+                    let message_ids = rows.iter().map(|row| row.id).collect();
+                    let key = PageKey { applied_index, limit, message_ids };
                     let make = || {
-                        let page = self.newest_page(&listing.call, viewer, window, limit)?;
+                        let page = self.newest_page(&listing.call, &rows, limit)?;
                         Some(json_of(&v1::MessagePage { cursor: listing.cursor.clone(), ..page }))
                     };
-                    view.place_for(rows_behind_page(window, limit))
-                        .map_or_else(make, |place| place.page(key, &self.windows.pages, make))
+                    view.list.map_or_else(make, |place| place.page(key, &self.windows.pages, make))
                 };
                 let json = self.in_window(&listing, limit, deadline, shared).await?;
                 if let Some(json) = json.filter(|_| !self.windows.lacks_rows(forum)) {
@@ -91,7 +93,7 @@ impl Calls {
             return Ok(v1::MessagePage { cursor: listing.cursor, ..Default::default() });
         };
         let newest = |viewer: Viewer<'_>, window: &ForumWindow, _: &HubView<'_>| {
-            self.newest_page(call, viewer, window, limit)
+            self.newest_page(call, &newest_rows(viewer, window, limit)?, limit)
         };
         let cached = match span {
             Span::Newest => self.in_window(&listing, limit, deadline, newest).await?,
@@ -121,22 +123,19 @@ impl Calls {
         Ok(entered.await?.ok_or(ForumError::ShutOut)?.found)
     }
 
-    /// The usual page, made straight from the window's rows. `None`: it needs older rows, or the people whom its texts can mention.
+    /// Makes the usual page straight from the window's rows. Returns `None` if it needs the people whom its texts can mention.
+    ///
+    /// Readers share the result, so nothing in it may depend on who asks.
     fn newest_page(
         &self,
         call: &ClientCall,
-        viewer: Viewer<'_>,
-        window: &ForumWindow,
+        rows: &[&v1::MessageStored],
         limit: usize,
     ) -> Option<v1::MessagePage> {
-        let mut rows = Vec::with_capacity(limit + 1);
-        rows.extend(
-            window.active_before(None).filter(|row| !is_typing(row) && viewer.sees(row)).take(limit + 1),
-        );
-        if rows.len() <= limit && window.below().is_some() || rows.iter().any(|row| row.text.contains('@')) {
+        if rows.iter().any(|row| row.text.contains('@')) {
             return None;
         }
-        Some(self.page_of(call, &rows, (Span::Newest, limit), &People::default()))
+        Some(self.page_of(call, rows, (Span::Newest, limit), &People::default()))
     }
 
     async fn any_page(
@@ -217,10 +216,16 @@ fn is_typing(row: &v1::MessageStored) -> bool {
     row.status() == v1::MessageStatus::Typing
 }
 
-/// How many of the newest rows decide on a page that has no private ones: its messages, the next one, and the typing notices between.
-fn rows_behind_page(window: &ForumWindow, limit: usize) -> usize {
-    let mut messages = window.active_before(None).enumerate().filter(|(_, row)| !is_typing(row));
-    messages.nth(limit).map_or(usize::MAX, |(at, _)| at + 1)
+/// Returns the newest `limit` messages that a reader may see, and the next one. Returns `None` if that needs rows below the window.
+fn newest_rows<'a>(
+    viewer: Viewer<'_>,
+    window: &'a ForumWindow,
+    limit: usize,
+) -> Option<Vec<&'a v1::MessageStored>> {
+    let visible = window.active_before(None).filter(|row| !is_typing(row) && viewer.sees(row));
+    let mut rows = Vec::with_capacity(limit + 1);
+    rows.extend(visible.take(limit + 1));
+    (rows.len() > limit || window.below().is_none()).then_some(rows)
 }
 
 fn json_of(page: &v1::MessagePage) -> Bytes {

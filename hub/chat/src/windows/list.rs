@@ -10,15 +10,18 @@ use bytes::Bytes;
 use loop_atomjump::{Changed, KeptChange, KeptList, ListForm, Shown};
 use parking_lot::Mutex;
 
-use super::pages::{PageKey, RecentPages};
+use super::pages::{KeptPage, PageKey, RecentPages};
+
+/// The pages that one window remembers. Readers who see different private messages need one each, and every read searches them.
+const PAGES_MAX: usize = 16;
 
 /// A place for them. Whoever changes the window clears it before anybody looks again.
 #[derive(Default)]
 pub struct ListPlace {
     list: Mutex<Option<KeptList>>,
     change: Mutex<Option<KeptChange>>,
-    /// The page of the API that was made last.
-    page: Mutex<Option<(PageKey, Weak<Bytes>)>>,
+    /// The pages of the API that were made last, the newest first.
+    pages: Mutex<Vec<Weak<KeptPage>>>,
     /// One of them came since somebody last asked.
     is_new: AtomicBool,
 }
@@ -59,13 +62,16 @@ impl ListPlace {
         recent: &RecentPages,
         make: impl FnOnce() -> Option<Bytes>,
     ) -> Option<Bytes> {
-        if let Some((kept, page)) = &*self.page.lock()
-            && let Some(json) = page.upgrade().filter(|_| *kept == key)
-        {
-            return Some(Bytes::clone(&json));
+        let found = self.pages.lock().iter().filter_map(Weak::upgrade).find(|page| page.key == key);
+        if let Some(page) = found {
+            return Some(page.json.clone());
         }
         let json = make()?;
-        *self.page.lock() = Some((key, recent.keep(&json)));
+
+        let mut pages = self.pages.lock();
+        pages.retain(|page| page.upgrade().is_some_and(|page| page.key.applied_index >= key.applied_index));
+        pages.truncate(PAGES_MAX - 1);
+        pages.insert(0, recent.keep(key, &json));
         Some(json)
     }
 
@@ -73,7 +79,7 @@ impl ListPlace {
     pub fn clear(&self) {
         *self.list.lock() = None;
         *self.change.lock() = None;
-        *self.page.lock() = None;
+        *self.pages.lock() = Vec::new();
     }
 
     /// Whether something has come that is not counted yet. It is, after this.
@@ -146,13 +152,31 @@ mod tests {
     fn a_page_is_shared_until_anything_changes_and_takes_no_room_from_windows() {
         let (list, recent) = (ListPlace::default(), RecentPages::default());
         let read = |applied_index, limit, json: &'static str| {
-            list.page(PageKey { applied_index, limit }, &recent, || Some(json.into())).unwrap()
+            let key = PageKey { applied_index, limit, message_ids: vec![1] };
+            list.page(key, &recent, || Some(json.into())).unwrap()
         };
         assert_eq!([read(1, 25, "a"), read(1, 25, "b")], ["a", "a"]);
         assert!(!list.has_grown() && list.bytes() == 0);
         assert_eq!([read(2, 25, "c"), read(2, 10, "d")], ["c", "d"]);
         list.clear();
         assert_eq!(read(2, 10, "e"), "e");
+    }
+
+    #[test]
+    fn only_readers_who_see_the_same_messages_share_a_page() {
+        let list = ListPlace::default();
+        let recent = RecentPages::default();
+        let read = |ids: &[u32], json: &'static str| {
+            let key = PageKey { message_ids: ids.to_vec(), ..PageKey::default() };
+            list.page(key, &recent, || Some(json.into())).unwrap()
+        };
+        assert_eq!([read(&[2, 1], "Ann"), read(&[3, 1], "Ben"), read(&[1], "all")], ["Ann", "Ben", "all"]);
+        assert_eq!([read(&[2, 1], "new"), read(&[3, 1], "new"), read(&[1], "new")], ["Ann", "Ben", "all"]);
+
+        for id in (4..).take(PAGES_MAX) {
+            read(&[id], "other");
+        }
+        assert_eq!(read(&[1], "new"), "new", "the oldest pages are forgotten");
     }
 
     #[test]

@@ -84,7 +84,7 @@ pub struct HubView<'a> {
 
 impl HubView<'_> {
     /// Where something is kept that was made of the newest `limit` messages; nowhere, unless everybody is shown the same of them.
-    pub(crate) fn place_for(&self, limit: usize) -> Option<&ListPlace> {
+    fn place_for(&self, limit: usize) -> Option<&ListPlace> {
         self.list.filter(|_| self.window.is_some_and(|window| window.is_alike_for_all(limit)))
     }
 }

@@ -12,7 +12,7 @@ use std::{
     time::Duration,
 };
 
-use loop_atomjump::encryption::is_encrypted;
+use loop_atomjump::encryption::{is_blank, is_encrypted};
 use loop_hub_consensus::log::{AgreedLog, PROPOSE_WITHIN, ProposeError, Stale};
 use loop_proto::{
     breakage::Bug,
@@ -260,9 +260,8 @@ impl<'a> Checker<'a> {
 
         let mut exposed = BTreeSet::new();
         for row in &mut rows {
-            // No repair would encrypt an empty row.
-            let is_empty = row.text.is_empty() && row.html.is_empty();
-            if decryptor.decrypt(row) == RowForm::UnexpectedPlain && !is_empty {
+            // No repair would encrypt a blank row.
+            if decryptor.decrypt(row) == RowForm::UnexpectedPlain && !is_blank(row) {
                 exposed.insert(row.id);
             }
         }
