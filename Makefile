@@ -114,9 +114,12 @@ fix: ## Format, apply clippy's fixes, and regenerate the pages of options and pr
 	cargo fmt --all
 	UPDATE_EXPECT=1 cargo test --quiet --workspace --test lint pages_of
 
-screenshot: build ## Take the pictures of the tour, the dashboard and the chat, in docs/images
+screenshot: ## Take the pictures of the tour, the dashboard, the chat and the inbox, in docs/images
 	@scripts/install-tools.sh test
+	@cargo build-tests
 	@node sim-tests/e2e/browser/screenshot.mjs $(TARGET)/debug docs/images
+	@SCREENSHOTS=$(abspath $(TARGET))/screenshots scripts/nextest --workspace -E 'binary(=e2e) & test(/^browser::two_staff/)'
+	@cp $(TARGET)/screenshots/inbox-1280.png docs/images/inbox.png
 
 clean: ## Delete everything that was built or downloaded, but not ./data
 	cargo clean
