@@ -31,6 +31,7 @@ use super::{
 use crate::{
     breaches::{Case, note_breach},
     integrity::Checker,
+    mesh::audits::is_overtaken,
     placement::balance::Fault,
 };
 
@@ -44,6 +45,8 @@ const SILENCES_MAX: u32 = 3;
 const AUDIT_TIMEOUT: Duration = Duration::from_secs(60);
 /// The same for one that has been silent about others.
 const SILENT_AUDIT_TIMEOUT: Duration = Duration::from_secs(10);
+/// While no digest arrives, the leader checks this often whether a scrub has overtaken the audit.
+const CHECK_SCRUB_EVERY: Duration = Duration::from_secs(5);
 /// After one that failed, the same forum is left alone for as long.
 const AGAIN_AFTER: Duration = Duration::from_secs(10);
 
@@ -346,11 +349,20 @@ async fn compare(
             Compared::Unknown => {}
             compared => return Some((record_id, compared)),
         }
-        let Ok(Some((from, report))) = timeout_at(until, listener.next()).await else {
+        let check_at = until.min(Instant::now() + CHECK_SCRUB_EVERY);
+        let Ok(heard) = timeout_at(check_at, listener.next()).await else {
+            // The missing digests will never arrive, and their peers are not to blame.
+            if cx.log.read(|state| is_overtaken(state, record_id)) {
+                return Some((record_id, Compared::Unknown));
+            }
+            if check_at < until {
+                continue;
+            }
             let others_told = digests.keys().any(|from| others.contains(from));
             let silent = others_told && !digests.contains_key(&peer);
             return Some((record_id, if silent { Compared::Silent } else { Compared::Unknown }));
         };
+        let (from, report) = heard?;
         if report.record_id == record_id && !report.digest.is_empty() {
             digests.entry(from).or_insert((report.digest, report.messages));
         }

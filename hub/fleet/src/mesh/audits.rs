@@ -12,6 +12,7 @@ use loop_proto::{
     ids::{ForumId, PeerId},
     v1,
 };
+use loop_raft_store::machine::HubState;
 use parking_lot::Mutex;
 use tokio::{sync::mpsc, time::Instant};
 
@@ -23,6 +24,14 @@ const LISTENERS_MAX: usize = 64;
 const KEPT_MAX: usize = 256;
 /// Nobody listens longer for a report; the digest of a large forum takes a peer seconds.
 pub const LISTENED_FOR: Duration = Duration::from_secs(600);
+
+/// Returns whether a scrub has begun since an audit, so that hubs discard its remaining reports.
+///
+/// Before a scrub's position, a peer that has got redacted records has other rows than one that has not.
+#[doc(hidden)]
+pub fn is_overtaken(state: &HubState, audit_record: u64) -> bool {
+    state.scrub().is_some_and(|scrub| audit_record <= scrub.through_record)
+}
 
 /// Everybody who listens on this hub.
 #[derive(Clone, Default)]

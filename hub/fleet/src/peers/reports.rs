@@ -18,7 +18,7 @@ use super::{
     answers::{self, NotTaken},
     context::PeersContext,
 };
-use crate::mesh::connection::PeerConnection;
+use crate::mesh::{audits::is_overtaken, connection::PeerConnection};
 
 type Taken = Result<(), &'static str>;
 
@@ -81,9 +81,7 @@ pub(super) fn audited(cx: &PeersContext, connection: &PeerConnection, mut report
     }
     let peer = connection.peer;
     let holds = |forum| cx.log.read(|state| state.forum(forum).is_some_and(|f| f.replica(peer).is_some()));
-    // Before a scrub's position, a peer that has got redacted records has other rows than one that has not.
-    let is_exact =
-        cx.log.read(|state| state.scrub().is_none_or(|scrub| report.record_id > scrub.through_record));
+    let is_exact = !cx.log.read(|state| is_overtaken(state, report.record_id));
     // Its forum may just have been given to another peer.
     if is_exact && ForumId::new(report.forum_id).is_some_and(holds) {
         cx.mesh.audits.keep(peer, &report, Instant::now());

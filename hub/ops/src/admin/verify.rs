@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use loop_hub_fleet::mesh::audits::{LISTENED_FOR, Listener};
+use loop_hub_fleet::mesh::audits::{LISTENED_FOR, Listener, is_overtaken};
 use loop_net::signed;
 use loop_proto::{
     ids::{ForumId, PeerId},
@@ -34,6 +34,19 @@ pub(super) async fn verify(
         0 => AUDIT_TIMEOUT,
         ms => Duration::from_millis(ms.into()).min(LISTENED_FOR),
     };
+    let until = Instant::now() + within;
+    loop {
+        let reply = audit(cx, forum, until).await?;
+        let lacks_digest = reply.replicas.iter().any(|replica| replica.digest.is_empty());
+        let must_repeat = lacks_digest && cx.log.read(|state| is_overtaken(state, reply.record_id));
+        if !must_repeat || Instant::now() >= until {
+            return Ok(reply);
+        }
+    }
+}
+
+/// Puts one mark into the log, and collects the digests for it.
+async fn audit(cx: &AdminContext, forum: ForumId, until: Instant) -> Result<v1::VerifyForumReply, Status> {
     // A peer may report before this hub hears of the mark.
     let mut listener = cx.mesh.audits.listen(forum).ok_or_else(|| {
         Status::resource_exhausted("this hub compares as many forums as it may at once: ask again in a while")
@@ -57,7 +70,7 @@ pub(super) async fn verify(
     // Whoever came or went while the mark was made may have been no serving replica at the mark.
     let expected = before.into_iter().filter(|peer| after.contains(peer)).collect();
     let mut digests = Digests::expecting(record_id, expected);
-    digests.collect(cx, &mut listener, begin, begin + within).await;
+    digests.collect(cx, &mut listener, begin, until).await;
     Ok(digests.reply(|peer| cx.mesh.presence.find(peer).is_some()))
 }
 
@@ -91,7 +104,8 @@ impl Digests {
         loop {
             let now = Instant::now();
             let waits = |peer: PeerId| now < begin + AWAY_FOR || cx.mesh.presence.find(peer).is_some();
-            if now >= until || !self.missing().any(waits) {
+            let is_void = cx.log.read(|state| is_overtaken(state, self.record_id));
+            if is_void || now >= until || !self.missing().any(waits) {
                 return;
             }
             tokio::select! {
