@@ -26,6 +26,8 @@ pub(super) enum Standing {
 }
 
 /// Prefers peers that work, then archive-only peers, whose copies are complete, then different owners.
+///
+/// An archive-only peer that has failed is chosen in addition. No volunteer can replace it, and only another attempt ends a failure.
 pub(super) fn choose(mut candidates: Vec<Candidate>) -> BTreeSet<PeerId> {
     let (mut chosen, mut owners) = (BTreeSet::new(), BTreeSet::new());
     while chosen.len() < HOLDERS_MAX {
@@ -43,6 +45,9 @@ pub(super) fn choose(mut candidates: Vec<Candidate>) -> BTreeSet<PeerId> {
         chosen.insert(best.peer);
         owners.insert(best.owner);
     }
+
+    let to_retry = candidates.iter().filter(|one| one.is_archive_only && one.standing == Standing::Failing);
+    chosen.extend(to_retry.map(|one| one.peer));
     chosen
 }
 
@@ -50,14 +55,20 @@ pub(super) fn choose(mut candidates: Vec<Candidate>) -> BTreeSet<PeerId> {
 mod tests {
     use super::{Standing::*, *};
 
+    fn candidate(id: u32, owner: &str, is_archive_only: bool, standing: Standing) -> Candidate {
+        Candidate { peer: PeerId::new(id).unwrap(), owner: owner.to_owned(), is_archive_only, standing }
+    }
+
+    #[test]
+    fn an_archive_only_peer_is_tried_again_while_five_volunteers_have_copies() {
+        let volunteers = (2..=6).map(|id| candidate(id, &id.to_string(), false, Written));
+        let failing = [candidate(7, "a", true, Failing), candidate(8, "b", false, Failing)];
+        let chosen = choose(volunteers.chain(failing).collect());
+        assert!(chosen.iter().map(|peer| peer.get()).eq(2..=7), "{chosen:?}");
+    }
+
     #[test]
     fn a_sixth_peer_takes_a_place_only_if_it_is_better() {
-        let candidate = |id, owner: &str, is_archive_only, standing| Candidate {
-            peer: PeerId::new(id).unwrap(),
-            owner: owner.to_owned(),
-            is_archive_only,
-            standing,
-        };
         for (fifth, sixth, left_out) in [
             (candidate(6, "e", false, Written), candidate(1, "f", false, HasOlderCopy), 1),
             (candidate(6, "e", false, Failing), candidate(1, "2", false, New), 6),
