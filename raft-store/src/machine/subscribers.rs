@@ -10,13 +10,13 @@ use loop_proto::{
     v1::{self, fact::Kind},
 };
 
-use super::{forum::Forum, state::HubState};
+use super::{forum::Forum, level, state::HubState};
 
 /// Hubs that take subscriptions at the same moment can exceed the limit together, so the list has twice the room.
 pub(super) const LISTED_MAX: usize = 2 * loop_atomjump::SUBSCRIPTIONS_MAX;
 
 impl Forum {
-    /// Returns its subscribers. Those of a forum from before [`super::level::SUBSCRIBERS`] are unknown until the leader has read them.
+    /// Returns its subscribers. Those of a forum from before [`level::SUBSCRIBERS`] are unknown until the leader has read them.
     #[doc(hidden)]
     pub fn subscribers(&self) -> Option<&v1::ForumSubscribers> {
         self.occupancy.subscribers.as_deref()
@@ -24,6 +24,12 @@ impl Forum {
 }
 
 impl HubState {
+    /// Returns whether the leader has yet to read a forum's subscribers from its copies.
+    #[doc(hidden)]
+    pub fn needs_subscriber_list(&self, forum: &Forum) -> bool {
+        self.level >= level::SUBSCRIBERS && forum.subscribers().is_none()
+    }
+
     /// Returns whether a user has an account, or has written something. A group user has neither.
     #[doc(hidden)]
     pub fn is_person(&self, user: u32) -> bool {

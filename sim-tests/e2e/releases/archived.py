@@ -74,10 +74,17 @@ def check_recovered(programs: Path, release: Path, work: Path) -> None:
         check_whole(community, recorded)
 
 
+def lacks_subscriber_lists(community: Community) -> bool:
+    # The exit code is not 0 while the volunteers are off.
+    notes = json.loads(community.run_hubctl("status").stdout)["health"]["notes"]
+    return any(note.startswith("subscribers: ") for note in notes)
+
+
 def check_whole(community: Community, recorded: dict[str, Any]) -> None:
     with push.service(community), community.server(*evicted.DISK_LIMIT):
         # The volunteers are still off, so the anchor cannot have fetched the forum again.
         evicted.require_only_at_volunteers(community)
+        eventually(lambda: require(lacks_subscriber_lists(community), "status does not say that a forum lacks its list"))
 
         with community.peers():
             heir.check(community, recorded["desk"])
@@ -85,6 +92,7 @@ def check_whole(community: Community, recorded: dict[str, Any]) -> None:
             with push.expecting(community, recorded["desk"], recorded["push"]):
                 evicted.check(community, recorded["evicted"])
                 circle.check(community, recorded["circle"])
+            eventually(lambda: require(not lacks_subscriber_lists(community), "a forum gets no list of subscribers"))
 
             # The archive goes on, and the key on the operator's paper still opens it.
             community.hubctl("archive", "wait")

@@ -139,6 +139,9 @@ def check(programs: Path, release: Path, work: Path) -> None:
     correct_numbers([person for site in recorded["seen"]["sites"] for person in site["staff"]], "user_id")
     with serve(programs, folder / "data") as server:
         check_whole(server, recorded)
+        # The club's forum is confined, so it needs no encryption, and is read only for its subscribers.
+        log = server.data.with_suffix(".log")
+        eventually(lambda: require("has got its list of subscribers" in log.read_text(), "the club's forum gets no list"))
     with serve(programs, folder / "restored") as server:
         server.hubctl("restore", folder / "backup")
         check_whole(server, recorded)

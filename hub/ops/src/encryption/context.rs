@@ -34,6 +34,8 @@ pub(super) enum Unfinished {
     OpenTask,
     #[error("too few of its copies can be read, or they differ")]
     TooFewCopies,
+    #[error("this hub's anchor needs a repair, which `hubctl status` describes")]
+    DamagedAnchor,
     #[error("message {0} has just changed, or no reachable copy of it can be verified")]
     Message(u32),
     #[error(transparent)]

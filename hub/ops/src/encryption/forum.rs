@@ -16,11 +16,12 @@ use loop_raft_store::machine::{
     EncryptedRows, Fingerprint, Forum, HubState, KnownMessages, Verification, tombstones::Tombstones,
 };
 use prost::Message;
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
 use super::{
     context::{PassContext, Unfinished},
-    survey::{self, Copies, Survey},
+    subscribers,
+    survey::{self, Copies},
     verdict::{self, Found, Statement},
 };
 use crate::{agreement::fresh, batch::rows_that_fit};
@@ -32,8 +33,6 @@ const BATCH_ROWS: usize = 48;
 const BATCH_BYTES: u64 = 20 << 10;
 /// The time that a peer gets for the writes that were open when the pass began.
 const OPEN_TASKS_WITHIN: Duration = Duration::from_secs(1);
-/// A peer that takes so long and sends no copy is not asked about the next forums.
-const SLOW: Duration = Duration::from_secs(10);
 
 /// Returns the command which says that the forum is done. `sources` are its connected copies, and `slow` collects those that waste time.
 pub(super) async fn rewrite(
@@ -54,22 +53,11 @@ pub(super) async fn rewrite(
         has_all_fingerprints: state.known_messages(id).is_some_and(|known| known.is_complete()),
     })?;
 
-    let mut surveys: Vec<Survey> = Vec::new();
-    for &peer in sources {
-        if slow.contains(&peer) || surveys.iter().any(|survey| survey.speaks_for_all(copies)) {
-            continue;
-        }
-        let begun = Instant::now();
-        match Survey::of(cx, id, peer, rows).await {
-            Ok(survey) => surveys.push(survey),
-            Err(why) => {
-                tracing::info!(forum = %id, %peer, %why, "a copy cannot be searched for unencrypted messages");
-                slow.extend((begun.elapsed() >= SLOW).then_some(peer));
-            }
-        }
-    }
+    let surveys =
+        survey::of_copies(cx, id, rows, sources, slow, |survey| survey.speaks_for_all(copies)).await;
     let are_enough = survey::are_enough(&surveys, copies);
-    adopt_subscribers(cx, id, as_of, &surveys).await?;
+    // This saves reading the copies twice. A failure must not hold up the encryption, and the schedule tries again afterwards.
+    let _ = subscribers::adopt(cx, id, as_of, &surveys).await;
     let mut due: Vec<u32> = surveys.into_iter().flat_map(|survey| survey.due).collect();
     due.sort_unstable();
     due.dedup();
@@ -83,33 +71,6 @@ pub(super) async fn rewrite(
         _ if !are_enough => Err(Unfinished::TooFewCopies),
         Some(message) => Err(Unfinished::Message(message)),
         None => Ok(v1::ForumEncrypted { forum_id: id.get(), as_of, all_rows: rows == EncryptedRows::All }),
-    }
-}
-
-/// Gives the state the subscribers of a forum from before the upgrade, so that no volunteer can add to them later.
-async fn adopt_subscribers(
-    cx: &PassContext,
-    id: ForumId,
-    read_at: u64,
-    surveys: &[Survey],
-) -> Result<(), Unfinished> {
-    let subscribers = cx.read(id, |state, forum| {
-        let peers = forum.serving().filter_map(|peer| state.peer(peer));
-        let owners: Vec<&str> = peers.map(|peer| peer.owner.as_str()).collect();
-        let may_be_group = |group: Option<u32>| match forum.access.group_user {
-            Some(known) => group == Some(known),
-            None => group.is_none_or(|user| u64::from(user) < state.ids().user && !state.is_person(user)),
-        };
-        survey::agreed_subscribers(surveys, &owners, may_be_group).filter(|_| forum.subscribers().is_none())
-    })?;
-    if subscribers.is_none() {
-        return Ok(());
-    }
-    let command = v1::AdoptSubscribers { forum_id: id.get(), read_at, subscribers };
-    match cx.propose(Command::AdoptSubscribers(command)).await {
-        // A refusal must not hold up the encryption. Hubs then go on asking a second copy about the subscribers.
-        Ok(()) | Err(ProposeError::Rejected(_)) => Ok(()),
-        Err(error) => Err(error.into()),
     }
 }
 

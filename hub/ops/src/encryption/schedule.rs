@@ -1,4 +1,4 @@
-//! Decides when which forum is rewritten, and notes in the log which forums and which volunteers are done.
+//! Decides when which forum is rewritten or gets its list of subscribers, and notes in the log which forums and which volunteers are done.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -10,15 +10,18 @@ use loop_proto::{
     v1::{self, extension::Command},
 };
 use loop_raft_store::machine::{
-    HubState,
+    Forum, HubState,
     command::REWRITTEN_MAX,
     redaction::{self, REDACTIONS_MAX},
 };
-use tokio::time::{Instant, sleep};
+use tokio::{
+    sync::Notify,
+    time::{Instant, sleep},
+};
 
 use super::{
     context::{PassContext, Unfinished},
-    forum, users,
+    forum, subscribers, users,
 };
 use crate::{agreement::fresh, health::WALK_PAUSE_FACTOR};
 
@@ -49,16 +52,51 @@ struct Pass {
 
 /// Runs for as long as the hub does.
 pub(crate) async fn run(cx: PassContext) {
+    // The two run side by side, so that a slow copy which is read for its subscribers holds up no encryption and no scrub.
+    let lists_missing = Notify::new();
+    futures::future::join(keep_encrypting(&cx, &lists_missing), keep_adopting(&cx, &lists_missing)).await;
+}
+
+async fn keep_encrypting(cx: &PassContext, lists_missing: &Notify) {
     let mut pass = Pass::default();
     loop {
         cx.log.next_tick(CHECK_INTERVAL).await;
+        if cx.health.forums_without_subscriber_list() > 0 && cx.raft.is_leader() {
+            lists_missing.notify_waiters();
+        }
+
         let has_work = cx.health.forums_to_encrypt() > 0 || cx.log.read(HubState::has_old_plaintext);
         if !has_work || !cx.raft.is_leader() {
             pass = Pass::default();
-        } else if let Err(why) = pass.round(&cx).await {
+        } else if let Err(why) = pass.round(cx).await {
             tracing::info!(%why, "the encryption of old messages was interrupted, and goes on later");
         }
     }
+}
+
+async fn keep_adopting(cx: &PassContext, lists_missing: &Notify) {
+    let mut pass = Pass::default();
+    loop {
+        lists_missing.notified().await;
+        if let Err(why) = pass.adopt_lists(cx).await {
+            tracing::info!(%why, "the reading of older forums' subscribers was interrupted, and goes on later");
+        }
+    }
+}
+
+/// Returns the forums that are wanted, and how long the search took.
+async fn find_forums(
+    cx: &PassContext,
+    is_wanted: fn(&HubState, &Forum) -> bool,
+) -> Result<(BTreeSet<ForumId>, Duration), Unfinished> {
+    let state = cx.log.read(HubState::holders_only);
+    let find = move || {
+        let begun = Instant::now();
+        let found = state.forums().filter(|forum| is_wanted(&state, forum));
+        let found: BTreeSet<ForumId> = found.map(|forum| forum.id).collect();
+        (found, begun.elapsed())
+    };
+    Ok(cx.work.run(find).await?)
 }
 
 impl Pass {
@@ -74,14 +112,7 @@ impl Pass {
             }
         }
 
-        let state = cx.log.read(HubState::holders_only);
-        let list = move || {
-            let begun = Instant::now();
-            let left = state.forums().filter(|forum| state.needs_encryption(forum));
-            let left: BTreeSet<ForumId> = left.map(|forum| forum.id).collect();
-            (left, begun.elapsed())
-        };
-        let (left, busy) = cx.work.run(list).await?;
+        let (left, busy) = find_forums(cx, HubState::needs_encryption).await?;
         self.failures.retain(|id, _| id.is_none_or(|id| left.contains(&id)));
         self.confined_since.retain(|id, _| left.contains(id));
 
@@ -103,6 +134,9 @@ impl Pass {
                 return Ok(());
             }
             tokio::task::coop::consume_budget().await;
+            if self.may_still_move(cx, id) {
+                continue;
+            }
             let Some(sources) = self.sources_if_due(cx, id) else { continue };
             match forum::rewrite(cx, id, &sources, &mut slow).await {
                 Ok(done) => rewritten.push(done),
@@ -119,13 +153,41 @@ impl Pass {
         release(cx, rewritten).await
     }
 
-    /// Returns a forum's connected copies, if it is to be tried now.
-    fn sources_if_due(&mut self, cx: &PassContext, id: ForumId) -> Option<Vec<PeerId>> {
-        let is_confined = cx.read(id, HubState::is_confined).ok()?;
-        if is_confined && self.confined_since.entry(id).or_insert_with(Instant::now).elapsed() < MOVES_WITHIN
-        {
-            return None;
+    /// Gives older forums their lists of subscribers. It leaves out those that need encryption, because that tries the same.
+    async fn adopt_lists(&mut self, cx: &PassContext) -> Result<(), Unfinished> {
+        let is_left = |state: &HubState, forum: &Forum| {
+            state.needs_subscriber_list(forum) && !state.needs_encryption(forum)
+        };
+        let (left, busy) = find_forums(cx, is_left).await?;
+        self.failures.retain(|id, _| id.is_some_and(|id| left.contains(&id)));
+
+        let mut slow = BTreeSet::new();
+        for id in left {
+            if !cx.raft.is_leader() {
+                return Ok(());
+            }
+            tokio::task::coop::consume_budget().await;
+            let Some(sources) = self.sources_if_due(cx, id) else { continue };
+            if let Err(why) = subscribers::read_and_adopt(cx, id, &sources, &mut slow).await {
+                tracing::info!(forum = %id, %why, "a forum stays without a list of subscribers for now");
+                self.note_failure(Some(id), sources);
+            } else {
+                tracing::info!(forum = %id, "an older forum has got its list of subscribers");
+                self.failures.remove(&Some(id));
+            }
         }
+        sleep(busy * WALK_PAUSE_FACTOR).await;
+        Ok(())
+    }
+
+    /// Returns whether a confined forum still gets time to leave the volunteers.
+    fn may_still_move(&mut self, cx: &PassContext, id: ForumId) -> bool {
+        let is_confined = cx.read(id, HubState::is_confined).unwrap_or(false);
+        is_confined && self.confined_since.entry(id).or_insert_with(Instant::now).elapsed() < MOVES_WITHIN
+    }
+
+    /// Returns a forum's connected copies, if it is to be tried now.
+    fn sources_if_due(&self, cx: &PassContext, id: ForumId) -> Option<Vec<PeerId>> {
         let sources = cx.connected(cx.read(id, |_, forum| forum.serving().collect()).ok()?);
         self.is_due(Some(id), &sources).then_some(sources)
     }

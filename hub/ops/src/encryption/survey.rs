@@ -15,7 +15,7 @@ use loop_proto::{
     v1::{self, fact::Kind},
 };
 use loop_raft_store::machine::{EncryptedRows, update_subscribers};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use super::context::{PassContext, Unfinished};
 use crate::{copy_verifier::reader, forum_copy::OpenCopy};
@@ -27,6 +27,8 @@ const NEWER_ROWS_MAX: u64 = 100_000;
 /// The time for a copy, which suffices at 25 kilobytes a second.
 const COPY_WITHIN: Duration = Duration::from_secs(60);
 const PER_ROW_MS: u64 = 20;
+/// A peer that takes so long and sends no copy is not asked about the next forums.
+const SLOW: Duration = Duration::from_secs(10);
 
 /// What one copy has.
 #[derive(Clone, Default)]
@@ -52,7 +54,7 @@ pub(super) struct Copies {
 }
 
 impl Survey {
-    pub async fn of(
+    async fn of(
         cx: &PassContext,
         forum: ForumId,
         peer: PeerId,
@@ -101,10 +103,41 @@ impl Survey {
         }
     }
 
+    /// Returns whether this is an intact copy on a trusted peer.
+    pub const fn is_reliable(&self) -> bool {
+        self.is_trusted && self.is_intact
+    }
+
     /// Returns whether no other copy needs to be read. An anchor that was rebuilt may have ciphertext where volunteers have none.
     pub fn speaks_for_all(&self, copies: Copies) -> bool {
-        self.is_trusted && self.is_intact && !(self.has_ciphertext && copies.has_volunteers)
+        self.is_reliable() && !(self.has_ciphertext && copies.has_volunteers)
     }
+}
+
+/// Reads the copies of `sources` until one of them `suffices`. It skips the peers in `slow`, and adds those that waste time.
+pub(super) async fn of_copies(
+    cx: &PassContext,
+    id: ForumId,
+    rows: EncryptedRows,
+    sources: &[PeerId],
+    slow: &mut BTreeSet<PeerId>,
+    suffices: impl Fn(&Survey) -> bool,
+) -> Vec<Survey> {
+    let mut surveys: Vec<Survey> = Vec::new();
+    for &peer in sources {
+        if slow.contains(&peer) || surveys.iter().any(&suffices) {
+            continue;
+        }
+        let begun = Instant::now();
+        match Survey::of(cx, id, peer, rows).await {
+            Ok(survey) => surveys.push(survey),
+            Err(why) => {
+                tracing::info!(forum = %id, %peer, %why, "the background pass cannot read a copy");
+                slow.extend((begun.elapsed() >= SLOW).then_some(peer));
+            }
+        }
+    }
+    surveys
 }
 
 /// Returns whether these surveys list all that is due, also in the copies of peers that are away.
@@ -129,7 +162,7 @@ pub(super) fn agreed_subscribers(
     owners: &[&str],
     may_be_group: impl Fn(Option<u32>) -> bool,
 ) -> Option<v1::ForumSubscribers> {
-    if let Some(trusted) = surveys.iter().find(|survey| survey.is_trusted && survey.is_intact) {
+    if let Some(trusted) = surveys.iter().find(|survey| survey.is_reliable()) {
         return Some(trusted.subscribers.clone());
     }
 

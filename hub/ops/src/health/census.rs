@@ -36,6 +36,8 @@ pub struct Census {
     pub confining: u64,
     /// Those whose older private messages are not encrypted yet.
     pub unencrypted: Sample,
+    /// Older ones whose subscribers the leader has yet to read.
+    pub without_subscriber_list: Sample,
     /// That take no messages, because their peers are at their disk limits.
     pub out_of_room: u64,
     /// Bytes of those that no anchor holds.

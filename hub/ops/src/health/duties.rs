@@ -189,6 +189,9 @@ impl Health {
                 if state.needs_encryption(forum) {
                     census.unencrypted.add(forum.id);
                 }
+                if state.needs_subscriber_list(forum) {
+                    census.without_subscriber_list.add(forum.id);
+                }
                 (forum.id, census.count(forum, &live, wanted, |peer| cursor(peer).is_some()))
             };
             state.forums_after(after).take(PORTION).map(look).collect()

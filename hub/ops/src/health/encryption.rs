@@ -1,4 +1,4 @@
-//! How far the leader is with encrypting old private messages, and volunteers with scrubbing their files of the plaintext.
+//! How far the leader is with encrypting old private messages and listing subscribers, and volunteers with scrubbing their files.
 
 use std::fmt::Display;
 
@@ -13,6 +13,30 @@ impl Health {
     /// Returns how many forums needed encryption when they were last looked at.
     pub(crate) fn forums_to_encrypt(&self) -> u64 {
         self.walked().map_or(0, |walked| walked.census.unencrypted.count)
+    }
+
+    /// Returns how many forums lacked the hubs' list of subscribers when they were last looked at.
+    pub(crate) fn forums_without_subscriber_list(&self) -> u64 {
+        self.walked().map_or(0, |walked| walked.census.without_subscriber_list.count)
+    }
+
+    /// Returns a note that names those forums, if there are any.
+    pub(super) fn missing_subscriber_lists(&self) -> Option<String> {
+        let walked = self.walked()?;
+        let forums = &walked.census.without_subscriber_list;
+        (forums.count > 0).then(|| {
+            format!(
+                "subscribers: the hubs have no list of their own yet for {} ({}), and rely on peers. A forum waits while it has a gap, \
+                 or most of its copies are away or differ; the leader keeps trying",
+                counted(forums.count, "older forum"),
+                first_of(&forums.forums, forums.count),
+            )
+        })
+    }
+
+    /// Returns whether this hub's anchor does not run, or may have lost subscriptions.
+    pub(crate) fn has_anchor_problem(&self) -> bool {
+        self.anchor_problem.lock().is_some()
     }
 
     /// Returns a sentence for each kind of work that is left.

@@ -80,6 +80,7 @@ impl Health {
         }
         self.damage.lock().add_to(&mut report);
         report.notes.extend(self.encryption_progress().iter().map(|left| format!("encryption: {left}")));
+        report.notes.extend(self.missing_subscriber_lists());
         self.add_archive(&mut report);
         self.add_backups(&mut report);
         self.add_refused(&mut report);
