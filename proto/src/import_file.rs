@@ -24,6 +24,10 @@ pub const VERIFIED_HEADER: &str = "loop-verified";
 #[doc(hidden)]
 pub const DECRYPTS_HEADER: &str = "loop-decrypts";
 
+/// With this header, a client asks the hub to correct a copy's subscribers and private texts instead of breaking the copy off.
+#[doc(hidden)]
+pub const CORRECT_HEADER: &str = "loop-correct";
+
 /// The size of the longest piece. It holds the largest encrypted row.
 const PART_BYTES_MAX: usize = 96 << 10;
 const DAMAGED: &str = "it is damaged: write it anew";

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use loop_proto::{
-    import_file::{DECRYPTS_HEADER, VERIFIED_HEADER},
+    import_file::{CORRECT_HEADER, DECRYPTS_HEADER, VERIFIED_HEADER},
     v1,
 };
 use tokio::time::timeout;
@@ -28,25 +28,47 @@ pub struct ForumCopy {
     is_verified: bool,
 }
 
+/// What a hub does to a peer's copy before it passes that on.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug)]
+pub enum CopyForm {
+    /// The hub passes the peer's bytes on as they come, and needs no room for them. The caller decrypts them.
+    Stored,
+    /// The hub decrypts and corrects the copy if it may have ciphertext.
+    Plain,
+    /// The hub decrypts and corrects the copy in any case.
+    Corrected,
+}
+
+impl CopyForm {
+    const fn header(self) -> Option<&'static str> {
+        match self {
+            Self::Stored => Some(DECRYPTS_HEADER),
+            Self::Plain => None,
+            Self::Corrected => Some(CORRECT_HEADER),
+        }
+    }
+}
+
 impl Admin {
     /// Asks for a forum's copy, with everything in it that was acknowledged before. `without_majority`: as far as the asked hub knows,
     /// because most others are lost.
     pub async fn copy_forum(&self, forum_id: u32, without_majority: bool) -> Result<ForumCopy, AdminError> {
-        self.open_copy(forum_id, without_majority, false).await
+        self.open_copy(forum_id, without_majority, CopyForm::Plain).await
     }
 
-    /// The same. If the caller `decrypts`, the hub passes the peer's bytes on as they come, and needs no room for them.
+    /// The same, in the given form.
     #[doc(hidden)]
     pub async fn open_copy(
         &self,
         forum_id: u32,
         without_majority: bool,
-        decrypts: bool,
+        form: CopyForm,
     ) -> Result<ForumCopy, AdminError> {
         let patient = self.waiting(self.within.saturating_add(BEGINS_WITHIN));
         let copy = |mut hub: Client, mut request: Request<v1::CopyForumRequest>| async move {
-            if decrypts {
-                request.metadata_mut().insert(DECRYPTS_HEADER, MetadataValue::from_static("true"));
+            if let Some(header) = form.header() {
+                request.metadata_mut().insert(header, MetadataValue::from_static("true"));
             }
             let response = hub.copy_forum(request).await?;
             let is_verified = response.metadata().contains_key(VERIFIED_HEADER);

@@ -11,6 +11,8 @@ mod questions;
 mod reach;
 
 pub use admin::Admin;
+#[doc(hidden)]
+pub use copies::CopyForm;
 pub use copies::ForumCopy;
 pub use error::{AdminError, Tried, usage_json};
 pub use forums::Following;

@@ -1,5 +1,7 @@
 //! Gets a forum's copy from a peer, for a backup or for the archive.
 
+use std::sync::Arc;
+
 use futures::{StreamExt, stream};
 use loop_atomjump::Rule;
 use loop_hub_consensus::log::AgreedLog;
@@ -11,7 +13,11 @@ use loop_hub_fleet::{
 use loop_proto::ids::{ForumId, PeerId};
 use tonic::Status;
 
-use crate::{agreement::fresh, copy_verifier::Expected};
+use crate::{
+    agreement::fresh,
+    copy_verifier::{Expected, FALSE_TEXTS},
+    private_rows::{Moment, PrivateRows},
+};
 
 /// A copy that a peer has begun to send.
 pub(super) struct OpenCopy {
@@ -41,6 +47,7 @@ impl OpenCopy {
         without_majority: bool,
     ) -> Result<Self, Status> {
         let before = log.read(|state| state.known_messages(forum));
+        let requested = log.read(|state| Some(Moment::of(state, state.forum(forum)?)));
         let (peer, mut chunks) = match source {
             Some(peer) => (peer, transfer.keep_from(peer, Some(forum)).await?),
             None => transfer.keep_with_source(forum).await?,
@@ -54,17 +61,23 @@ impl OpenCopy {
             // Without a majority, a peer may be ahead of this hub.
             let is_comparable = !without_majority || header.cursor <= state.newest();
             let known = before.zip(state.known_messages(forum)).filter(|_| is_comparable);
+            let forum = state.forum(forum)?;
+            let check = |before| Arc::new(PrivateRows::since(before, state, forum, !state.is_trusted(peer)));
             Some(Expected {
+                peer,
                 header,
-                key: state.forum(forum)?.key,
+                key: forum.key,
+                private_rows: requested.filter(|_| is_comparable).map(check),
                 known,
                 message_key: state.message_key().cloned(),
             })
         });
+        let expected = expected.ok_or_else(|| Status::not_found(format!("{forum} has been closed")))?;
+        let is_certain = expected.private_rows.as_ref().is_none_or(|check| check.is_certain);
         Ok(Self {
-            expected: expected.ok_or_else(|| Status::not_found(format!("{forum} has been closed")))?,
+            expected,
             chunks: stream::iter([Ok(first)]).chain(chunks).boxed(),
-            accuser: Accuser { log: log.clone(), mesh: mesh.clone(), forum, peer },
+            accuser: Accuser { log: log.clone(), mesh: mesh.clone(), forum, peer, is_certain },
         })
     }
 }
@@ -75,11 +88,18 @@ pub(super) struct Accuser {
     mesh: Mesh,
     forum: ForumId,
     peer: PeerId,
+    /// Whether the hub knows every change that was made while it waited for the copy.
+    is_certain: bool,
 }
 
 impl Accuser {
     pub fn accuse(&self, why: &str) -> Status {
-        let Self { ref log, ref mesh, forum, peer } = *self;
+        let Self { ref log, ref mesh, forum, peer, is_certain } = *self;
+        if why == FALSE_TEXTS && !is_certain {
+            return Status::data_loss(format!(
+                "{forum} has changed while it was copied, and the copy cannot be confirmed"
+            ));
+        }
         let details = format!("the copy of {forum} on {peer} is damaged: {why}");
         // Operators' log filters know the line by this target.
         tracing::warn!(target: "loop_hub_ops::admin::copies", "{details}");

@@ -11,5 +11,6 @@ pub mod doctor;
 mod encryption;
 mod forum_copy;
 pub mod health;
+mod private_rows;
 pub mod sizes;
 mod usage;

@@ -1,7 +1,7 @@
 //! Rebuilds an anchor's database from damaged databases, backups and the records that the log still has.
 //!
 //! The replicated state decides what belongs in it. A message is taken from any source if it has the right fingerprint. Rows without
-//! a fingerprint come from the first source that has them.
+//! a fingerprint come from the first source that has them, unless they contradict the state's subscribers or edits.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -13,7 +13,7 @@ use anyhow::Result;
 use loop_atomjump::{
     anonymize,
     encryption::{MessageKey, is_encrypted},
-    import, new_rows,
+    import, is_edited, new_rows,
     unreadable::{self, decrypt_with},
 };
 use loop_peer::backend::embedded::{Rebuild, Salvage};
@@ -23,6 +23,7 @@ use loop_proto::{
 };
 use loop_raft_store::machine::{
     EditedTexts, Fingerprint, Forum, HubState, KnownMessages, Peer, PeerState, Record, Verification,
+    overrule_forum_row, update_subscribers,
 };
 use prost::Message;
 
@@ -57,6 +58,8 @@ pub struct Outcome {
     pub missing: BTreeMap<ForumId, Vec<u32>>,
     /// Forums whose rows without a fingerprint are outdated or incomplete, or may be.
     pub uncertain: Vec<ForumId>,
+    /// Forums whose subscribers were taken from the state, because the sources and the log gave others.
+    pub overruled: Vec<ForumId>,
     /// How many messages were left out because they were deleted or never written.
     pub unexpected: usize,
     /// Messages, in plain, of which nobody knows whether the other replicas have them encrypted.
@@ -81,6 +84,9 @@ pub struct Source {
 struct Held<'a> {
     forum: &'a Forum,
     known: Option<KnownMessages>,
+    edited: EditedTexts,
+    /// The subscribers according to the sources and the log.
+    claimed: v1::ForumSubscribers,
     row: Option<v1::ForumStored>,
     /// For each of these three, a source had all that the log does not bring.
     has_row: bool,
@@ -104,6 +110,10 @@ pub struct Merge<'a> {
     forums: BTreeMap<ForumId, Held<'a>>,
     expected: BTreeMap<u32, Expected>,
     unexpected: BTreeSet<u32>,
+    /// Messages without a fingerprint that a source had with the text from before an edit.
+    superseded: BTreeMap<u32, ForumId>,
+    /// Edited messages without a fingerprint whose present text was found.
+    found_edits: BTreeSet<u32>,
     unfinished: BTreeMap<u32, v1::MessageStored>,
     authors: BTreeSet<u32>,
     keys: Vec<MessageKey>,
@@ -125,7 +135,16 @@ impl<'a> Merge<'a> {
             let has = state.trimmed_through() == 0;
             forums.insert(
                 forum.id,
-                Held { forum, known, row: None, has_row: has, has_messages: has, has_subscriptions: has },
+                Held {
+                    forum,
+                    known,
+                    edited: EditedTexts::of(state, forum),
+                    claimed: v1::ForumSubscribers::default(),
+                    row: None,
+                    has_row: has,
+                    has_messages: has,
+                    has_subscriptions: has,
+                },
             );
         }
         let unfinished = state.blank_unfinished_rows().map(|row| (row.id, row)).collect();
@@ -136,6 +155,8 @@ impl<'a> Merge<'a> {
             forums,
             expected,
             unexpected: BTreeSet::new(),
+            superseded: BTreeMap::new(),
+            found_edits: BTreeSet::new(),
             unfinished,
             authors: BTreeSet::new(),
             keys: state.message_key().cloned().into_iter().collect(),
@@ -191,7 +212,9 @@ impl<'a> Merge<'a> {
         let held = self.state.forum_by_key(key).and_then(|id| self.forums.get(&id));
         held.is_some_and(|held| {
             let is_missing = |one: &Fingerprint| self.expected.get(&one.id).is_some_and(|one| !one.is_found);
-            held.is_uncertain() || held.known.iter().flat_map(KnownMessages::messages).any(is_missing)
+            held.is_uncertain()
+                || self.superseded.values().any(|forum| *forum == held.forum.id)
+                || held.known.iter().flat_map(KnownMessages::messages).any(is_missing)
         })
     }
 
@@ -204,15 +227,7 @@ impl<'a> Merge<'a> {
                 self.forum(source, row);
                 None
             }
-            Row::SubscriptionStored(row) => {
-                let held = source.forums.get(&row.forum_id).and_then(|id| self.forums.get(id));
-                held.filter(|held| {
-                    !held.has_subscriptions && state.tombstones().of_user(row.user_id).is_none()
-                })
-                .map(|held| {
-                    Row::SubscriptionStored(v1::SubscriptionStored { forum_id: held.forum.id.get(), ..row })
-                })
-            }
+            Row::SubscriptionStored(row) => self.subscription(source, row).map(Row::SubscriptionStored),
             Row::UserStored(row) if state.tombstones().of_user(row.id).is_some() => {
                 Some(Row::UserStored(import::user(v1::UserStored { id: row.id, ..Default::default() })))
             }
@@ -239,12 +254,31 @@ impl<'a> Merge<'a> {
         }
     }
 
-    fn forum(&mut self, source: &mut Source, row: v1::ForumStored) {
+    /// The subscription as the database gets it, if it belongs there.
+    fn subscription(
+        &mut self,
+        source: &Source,
+        row: v1::SubscriptionStored,
+    ) -> Option<v1::SubscriptionStored> {
+        let held =
+            self.forums.get_mut(source.forums.get(&row.forum_id)?).filter(|held| !held.has_subscriptions)?;
+        update_subscribers(&mut held.claimed, &Row::SubscriptionStored(row));
+        let is_right =
+            held.forum.subscribers().is_none_or(|list| list.user_ids.contains(&row.user_id) == row.active);
+        let is_erased = self.state.tombstones().of_user(row.user_id).is_some();
+        (is_right && !is_erased).then_some(v1::SubscriptionStored { forum_id: held.forum.id.get(), ..row })
+    }
+
+    fn forum(&mut self, source: &mut Source, mut row: v1::ForumStored) {
         let id = source.forums.get(&row.id).copied().or_else(|| self.state.forum_by_key(key_of(&row)?));
         let Some(held) = id.and_then(|id| self.forums.get_mut(&id)) else { return };
         source.forums.insert(row.id, held.forum.id);
         if held.row.is_none() && row != placeholder(held.forum) {
             held.has_row |= is_enough(self.state, held.forum, source);
+            update_subscribers(&mut held.claimed, &Row::ForumStored(row.clone()));
+            if let Some(list) = held.forum.subscribers() {
+                overrule_forum_row(&mut row, list);
+            }
             held.row =
                 Some(v1::ForumStored { id: held.forum.id.get(), passcode: held.forum.key.to_hex(), ..row });
         }
@@ -291,15 +325,25 @@ impl<'a> Merge<'a> {
             let is_deleted = self.state.tombstones().covers(held.forum.key, row.id, row.shouted_at_s)
                 || u64::from(row.id) >= self.state.ids().message;
             let is_refuted =
-                held.known.as_ref().is_some_and(|known| known.verify(&row, None) == Verification::Refuted)
-                    || EditedTexts::of(self.state, held.forum).is_superseded(&row);
+                held.known.as_ref().is_some_and(|known| known.verify(&row, None) == Verification::Refuted);
             if row.active && (is_refuted || is_deleted) {
                 self.unexpected.insert(row.id);
                 return None;
             }
+            if row.active && held.edited.is_superseded(&row) {
+                if !self.found_edits.contains(&row.id) {
+                    self.superseded.insert(row.id, held.forum.id);
+                }
+                return None;
+            }
+            let is_awaited = row.active && self.superseded.remove(&row.id).is_some();
+            let is_wanted = is_awaited || !held.has_messages;
+            if is_wanted && is_edited(&row) {
+                self.found_edits.insert(row.id);
+            }
             let is_abandoned =
                 row.status() == v1::MessageStatus::Typing && !self.unfinished.contains_key(&row.id);
-            (!held.has_messages && !is_deleted && !is_abandoned).then_some(held.forum.id)?
+            (is_wanted && !is_deleted && !is_abandoned).then_some(held.forum.id)?
         };
         self.authors.extend(row.author_id);
         Some(v1::MessageStored { forum_id: forum.get(), ..row })
@@ -333,6 +377,11 @@ impl<'a> Merge<'a> {
                 outcome.missing.entry(expected.forum).or_default().push(*id);
             }
         }
+        for (id, forum) in self.superseded.iter().filter(|(_, forum)| serves(self.forums[*forum].forum)) {
+            outcome.missing.entry(*forum).or_default().push(*id);
+        }
+        outcome.overruled =
+            self.forums.values().filter(|held| held.is_overruled()).map(|held| held.forum.id).collect();
         let uncertain = self.forums.values().filter(|held| serves(held.forum) && held.is_uncertain());
         outcome.uncertain = uncertain.map(|held| held.forum.id).collect();
         Ok(outcome)
@@ -342,6 +391,12 @@ impl<'a> Merge<'a> {
     fn fill_in(&self, out: &Rebuild) -> Result<()> {
         for Held { forum, row, .. } in self.forums.values() {
             out.add(Row::ForumStored(row.clone().unwrap_or_else(|| placeholder(forum))))?;
+            let listed = forum.subscribers().into_iter().flat_map(|list| list.user_ids.iter().copied());
+            for user_id in listed.filter(|user| self.state.tombstones().of_user(*user).is_none()) {
+                let row =
+                    v1::SubscriptionStored { forum_id: forum.id.get(), user_id, active: true, sms: false };
+                out.add(Row::SubscriptionStored(row))?;
+            }
             out.note_password(
                 forum.id.get(),
                 if forum.access.passwords == 0 { 0 } else { self.state.newest() },
@@ -369,9 +424,13 @@ impl<'a> Merge<'a> {
         let is_held = record.forum.is_none_or(|forum| self.forums.contains_key(&forum));
         let Some(body) = record.facts().filter(|_| is_held) else { return Ok(()) };
         for row in v1::Facts::decode(body.facts.clone())?.facts.into_iter().filter_map(|fact| fact.kind) {
+            if let Some(held) = record.forum.and_then(|forum| self.forums.get_mut(&forum)) {
+                update_subscribers(&mut held.claimed, &row);
+            }
             match row {
                 Row::MessageStored(row) => {
                     self.unexpected.remove(&row.id);
+                    self.superseded.remove(&row.id);
                     self.find(&row);
                 }
                 Row::MessageRemoved(v1::MessageRemoved { id, .. })
@@ -393,6 +452,10 @@ impl<'a> Merge<'a> {
 }
 
 impl Held<'_> {
+    fn is_overruled(&self) -> bool {
+        self.forum.subscribers().is_some_and(|list| *list != self.claimed)
+    }
+
     fn is_uncertain(&self) -> bool {
         let is_verified = self.known.as_ref().is_some_and(KnownMessages::is_complete);
         !(self.has_row && self.has_subscriptions && (self.has_messages || is_verified))
@@ -413,4 +476,113 @@ pub fn placeholder(forum: &Forum) -> v1::ForumStored {
     };
     let row = new_rows::new_forum(forum.id, forum.key, "", None, HubTime::default());
     v1::ForumStored { access: access.into(), group_user_id: forum.access.group_user, ..row }
+}
+
+#[cfg(test)]
+mod tests {
+    use loop_proto::v1::command::Body;
+    use loop_raft_store::machine::{Bounds, level};
+
+    use super::*;
+    use crate::commands::apply;
+
+    const FORUM: u32 = 178;
+    const BEFORE_FINGERPRINTS: u32 = 8;
+
+    fn store(row: Row) -> Body {
+        let rows = vec![v1::Fact { kind: Some(row) }];
+        Body::StoreRows(v1::StoreRows { forum_id: FORUM, rows, newest_record: 0 })
+    }
+
+    /// A state with one forum, whose log no longer has this history.
+    fn state_after(level: u32, history: Vec<Body>) -> HubState {
+        let first = [
+            Body::RaiseLevel(v1::RaiseLevel { level }),
+            Body::RegisterPeer(v1::RegisterPeer { secret_hash: vec![1; 32].into(), ..Default::default() }),
+            Body::OpenForum(v1::OpenForum {
+                key: vec![7; 16].into(),
+                replicas: vec![1],
+                ..Default::default()
+            }),
+        ];
+        let mut state = HubState::new(Bounds::STANDARD);
+        for body in first.into_iter().chain(history) {
+            apply(&mut state, body).unwrap();
+        }
+        state.skip_records(0);
+        state
+    }
+
+    /// Rebuilds a database from sources that have one row each.
+    fn rebuild(state: &HubState, sources: Vec<Row>) -> (Outcome, Vec<Row>) {
+        let folder = tempfile::tempdir().unwrap();
+        let out = Rebuild::begin(folder.path()).unwrap();
+        let mut merge = Merge::new(state, PeerId::new(1).unwrap(), Some(&out));
+        for row in sources {
+            let forums = BTreeMap::from([(FORUM, ForumId::new(FORUM).unwrap())]);
+            let mut source = Source {
+                cursor: state.newest(),
+                is_replica: true,
+                has_all_messages: true,
+                has_all_subscriptions: true,
+                forums,
+            };
+            merge.add(&mut source, row).unwrap();
+            merge.end_source(&source);
+        }
+        let outcome = merge.finish(0).unwrap();
+        out.finish(state.newest()).unwrap();
+
+        let mut rows = Vec::new();
+        let keep = |row| {
+            rows.push(row);
+            anyhow::Ok(())
+        };
+        Salvage::of_folder(folder.path()).each_row(keep).unwrap();
+        (outcome, rows)
+    }
+
+    #[test]
+    fn the_states_subscribers_overrule_a_source() {
+        let subscriber = |user_id| {
+            Row::SubscriptionStored(v1::SubscriptionStored {
+                forum_id: FORUM,
+                user_id,
+                active: true,
+                sms: false,
+            })
+        };
+        let state = state_after(level::KNOWN, vec![store(subscriber(1))]);
+        for (claimed, overruled) in [(1, 0), (6, 1)] {
+            let (outcome, mut rows) = rebuild(&state, vec![subscriber(claimed)]);
+            rows.retain(|row| matches!(row, Row::SubscriptionStored(_)));
+            assert_eq!(rows, [subscriber(1)]);
+            assert_eq!(outcome.overruled.len(), overruled);
+        }
+    }
+
+    #[test]
+    fn a_message_from_before_its_edit_is_taken_from_another_source_or_reported() {
+        let version = |text: &str| {
+            Row::MessageStored(v1::MessageStored {
+                id: 5,
+                forum_id: FORUM,
+                active: true,
+                text: text.into(),
+                html: format!("{text} <em title='Edited'>(edited)</em>"),
+                status: v1::MessageStatus::Final.into(),
+                whisper_to_id: Some(2),
+                whisper_to_address: "192.97.98.99".into(),
+                ..Default::default()
+            })
+        };
+        let upgrade = Body::RaiseLevel(v1::RaiseLevel { level: level::KNOWN });
+        let state =
+            state_after(BEFORE_FINGERPRINTS, vec![store(version("old")), upgrade, store(version("new"))]);
+        for (texts, is_found) in [(["old", "old"], false), (["old", "new"], true), (["new", "old"], true)] {
+            let (outcome, rows) = rebuild(&state, texts.map(version).into());
+            assert_eq!(outcome.missing.is_empty(), is_found, "{texts:?}");
+            assert_eq!(rows.iter().any(|row| matches!(row, Row::MessageStored(_))), is_found, "{texts:?}");
+        }
+    }
 }

@@ -96,6 +96,9 @@ fn rebuild(state: &HubState, anchor: PeerId, dir: &Path) -> Result<()> {
     let mut merge = Merge::new(state, anchor, Some(&new));
     Salvage::of_set_aside(dir).iter().try_for_each(|database| merge.add_own(database, dir))?;
     let outcome = merge.finish(0)?;
+    for forum in &outcome.overruled {
+        tracing::warn!(%forum, "the anchor's subscribers are taken from the hubs' own list");
+    }
     let (forums, lacks_settings) = (outcome.missing.keys().copied().collect(), !outcome.uncertain.is_empty());
     Losses { forums, lacks_settings, ..Losses::load(dir) }.store(dir)?;
     new.finish(state.newest())?;

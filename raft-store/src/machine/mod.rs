@@ -41,11 +41,13 @@ mod judge;
 mod jumps;
 pub mod last_said;
 pub mod level;
+mod list_totals;
 pub mod mail;
 pub mod occupancy;
 mod old_plaintext;
 mod open_messages;
 mod outbox;
+mod overrule;
 mod packed;
 pub mod peers;
 mod private_posts;
@@ -102,6 +104,8 @@ pub use occupancy::Occupancy;
 #[doc(hidden)]
 pub use old_plaintext::OldPlaintext;
 pub use outbox::{Mailbox, Readers};
+#[doc(hidden)]
+pub use overrule::overrule_forum_row;
 pub use peers::{Breach, Peer, PeerState, Unwanted};
 pub use record::{Assignment, FactsBody, Record, RecordBody, TaskBody};
 pub use replica::{JoinStage, Joining, Replica, ReplicaRole, ReplicaState};

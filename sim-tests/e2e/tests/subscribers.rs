@@ -1,4 +1,5 @@
 //! A forum's subscribers get their mail, also if the forum's peers are offline when it is due.
+//! A backup has no subscriber whom a volunteer has made up.
 
 use anyhow::{Result, ensure};
 use loop_sim_tests::{
@@ -44,5 +45,34 @@ async fn a_subscribers_mail_waits_until_the_forum_can_be_loaded() -> Result<()> 
 
     peer.start("")?;
     sink.mail_with(&ann.email(), "the roses are out").await;
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_backup_corrects_and_reports_the_subscribers_of_a_volunteers_only_copy() -> Result<()> {
+    let mut hub = Installation::hub()?;
+    hub.start("--standalone --anchor false")?;
+    eventually("invitations", PATIENCE, || hub.done("invite list")).await;
+    let mut peer = hub.add_volunteer("vera").await?;
+    hub.ready().await;
+    let eve = Person::new(&hub.url, "Eve", 1)?;
+    eventually("the peer's arrival", PATIENCE, || eve.write("garden", "tulips")).await;
+    let user = eve.user().await?;
+    let folder = tempfile::tempdir()?;
+    hub.done(&format!("backup {}/honest", folder.path().display())).await?;
+
+    peer.kill().await?;
+    let forge = format!("INSERT INTO tbl_layer_subscription VALUES (178, {user}, 'active', 'none')");
+    rusqlite::Connection::open(peer.data_dir().join("loop.sqlite3"))?.execute(&forge, [])?;
+    peer.start("")?;
+    eventually("the peer's return", PATIENCE, || eve.write("garden", "roses")).await;
+    hub.until("the peer is connected", "status", |said| said["connected_peers"] == 1).await;
+
+    let report = hub.done(&format!("backup {}/forged", folder.path().display())).await?;
+    assert!(report["forums"][0]["messages"].as_u64() >= Some(2), "{report}");
+    assert!(hub.log().contains("subscribers differ from the hubs' list"));
+    let sql = std::fs::read_to_string(folder.path().join("forged/forum-178.sql"))?;
+    assert!(sql.contains("roses"), "{sql}");
+    assert!(sql.replace(' ', "").contains(&format!("178,{user},'inactive'")), "{sql}");
     Ok(())
 }

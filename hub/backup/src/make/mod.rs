@@ -17,7 +17,7 @@ use std::{
 
 use data_encoding::HEXLOWER;
 use futures::{StreamExt, TryStreamExt, stream};
-use loop_admin::{Admin, AdminError};
+use loop_admin::{Admin, AdminError, CopyForm};
 use loop_atomjump::encryption::MessageKey;
 use loop_net::private_file;
 use loop_peer::{backend::embedded::decrypt_checkpoint_file, message_keys};
@@ -186,9 +186,16 @@ impl NewBackup<'_> {
 
     async fn keep(&self, admin: &Admin, forum: u32, key: Option<&MessageKey>) -> Result<Made, AdminError> {
         let (mut tries, mut damaged) = (0, None);
+        let mut broke_off = false;
         let made = loop {
             tries += 1;
-            match self.copy(admin, forum, key).await {
+            // A hub breaks off a copy with false subscribers or texts. A correction needs room on its disk, so it is not the first choice.
+            let form = match key {
+                _ if broke_off => CopyForm::Corrected,
+                Some(_) => CopyForm::Stored,
+                None => CopyForm::Plain,
+            };
+            match self.copy(admin, forum, key, form).await {
                 Ok(kept) if kept.verification == Verification::Damaged && tries < TRIES => {
                     damaged = Some(kept);
                     // Each copy may have damage of its own. If this fails, the next attempt still gets another peer's.
@@ -205,7 +212,10 @@ impl NewBackup<'_> {
                         Made::Kept,
                     );
                 }
-                Err(Trouble::There(_)) => sleep(AGAIN_AFTER).await,
+                Err(Trouble::There(error)) => {
+                    broke_off = matches!(error, AdminError::Unfinished(_));
+                    sleep(AGAIN_AFTER).await;
+                }
             }
         };
         // There is one only if the last attempt broke off.
@@ -227,9 +237,14 @@ impl NewBackup<'_> {
         self.dir.join(format!("forum-{forum}.sql.part"))
     }
 
-    async fn copy(&self, admin: &Admin, forum: u32, key: Option<&MessageKey>) -> Result<Kept, Trouble> {
-        let mut copy =
-            admin.open_copy(forum, self.without_majority, key.is_some()).await.map_err(Trouble::There)?;
+    async fn copy(
+        &self,
+        admin: &Admin,
+        forum: u32,
+        key: Option<&MessageKey>,
+        form: CopyForm,
+    ) -> Result<Kept, Trouble> {
+        let mut copy = admin.open_copy(forum, self.without_majority, form).await.map_err(Trouble::There)?;
         let name = format!("forum-{forum}.sql");
         let (part, whole) = (self.part(forum), self.dir.join(&name));
         let here = |error: io::Error| Trouble::Here(unwritable(&part, &error));

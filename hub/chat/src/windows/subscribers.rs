@@ -13,7 +13,7 @@ use loop_proto::{
     sites::Scope,
     v1,
 };
-use loop_raft_store::machine::{Forum, HubState, sites::SiteRole};
+use loop_raft_store::machine::{Forum, HubState, overrule_forum_row, sites::SiteRole};
 use tokio::time::Instant;
 
 use super::{
@@ -171,13 +171,7 @@ impl Windows {
 fn correct(page: &mut Page, list: &v1::ForumSubscribers) {
     page.subscriptions.retain(|row| !row.active || list.user_ids.binary_search(&row.user_id).is_ok());
     if let Some(row) = &mut page.forum {
-        row.group_user_id = list.group_user_id;
-        if row.subscribers_limit.as_deref().unwrap_or_default() != list.domain {
-            row.subscribers_limit = Some(list.domain.clone());
-        }
-        if !list.has_password {
-            row.password_hash = None;
-        }
+        overrule_forum_row(row, list);
     }
 }
 

@@ -10,7 +10,7 @@ use loop_atomjump::encryption::MessageKey;
 use loop_hub_fleet::transfer::CopyStream;
 use loop_peer::backend::embedded::decrypt_checkpoint;
 use loop_proto::{
-    import_file::{DECRYPTS_HEADER, VERIFIED_HEADER},
+    import_file::{CORRECT_HEADER, DECRYPTS_HEADER, VERIFIED_HEADER},
     v1,
 };
 use loop_raft_store::machine::{EncryptedRows, Forum};
@@ -21,7 +21,7 @@ use super::{
     changes::{forum_id, fresh, known},
     context::AdminContext,
 };
-use crate::forum_copy::OpenCopy;
+use crate::{forum_copy::OpenCopy, private_rows::PrivateRows};
 
 const CHUNK_BYTES: u64 = 64 << 10;
 
@@ -32,6 +32,7 @@ pub(super) async fn copy(
     request: Request<v1::CopyForumRequest>,
 ) -> Result<Response<CopyStream>, Status> {
     let client_decrypts = request.metadata().contains_key(DECRYPTS_HEADER);
+    let wants_correction = request.metadata().contains_key(CORRECT_HEADER);
     let request = request.into_inner();
     let forum = forum_id(request.forum_id)?;
     if !request.without_majority {
@@ -53,13 +54,15 @@ pub(super) async fn copy(
         // Without a majority, the peer may be ahead of this hub.
         request.without_majority || state.forum(forum).is_some_and(has)
     });
-    let key = expected.message_key.clone().filter(|_| may_have_ciphertext && !client_decrypts);
+    let check = expected.private_rows.clone();
+    let may_change = may_have_ciphertext || wants_correction;
+    let key = expected.message_key.clone().filter(|_| may_change && !client_decrypts);
     let header = expected.header.clone();
 
-    let mut chunks = expected.guard(chunks, move |why| accuser.accuse(&why));
+    let mut chunks = expected.guard(chunks, key.is_some(), move |why| accuser.accuse(&why));
     if let Some(key) = key {
         let dir = cx.config.data_dir.clone();
-        let decrypting = spawn_blocking(move || decrypted(chunks, header, key, &dir));
+        let decrypting = spawn_blocking(move || decrypted(chunks, header, key, check.as_deref(), &dir));
         chunks = decrypting.await.map_err(io::Error::other).flatten().map_err(|error| {
             Status::unavailable(format!("cannot decrypt {forum} for this client: {error}. The hubctl of the hubs' version does that itself"))
         })?;
@@ -72,11 +75,12 @@ pub(super) async fn copy(
     Ok(response)
 }
 
-/// Decrypts a copy for a client that cannot. The header must have the hash of the result, so the copy waits in files without a name.
+/// Decrypts and corrects a copy. The header must have the hash of the result, so the copy waits in files without a name.
 fn decrypted(
     mut chunks: CopyStream,
     mut header: v1::CheckpointHeader,
     key: MessageKey,
+    check: Option<&PrivateRows>,
     dir: &Path,
 ) -> io::Result<CopyStream> {
     // Several copies are made at once, and the Raft log is on the same disk.
@@ -94,7 +98,14 @@ fn decrypted(
     stored.rewind()?;
 
     let mut plain = tempfile::tempfile_in(dir)?;
-    decrypt_checkpoint(&mut stored, plain.try_clone()?, &mut header, &[key])?;
+    let mut awaited = check.map(PrivateRows::required_subscribers).unwrap_or_default();
+    let mut correct = |row: Option<v1::fact::Kind>| {
+        let Some(check) = check else { return Vec::from_iter(row) };
+        let mut rows = check.missing_before(row.as_ref(), &mut awaited);
+        rows.extend(row.and_then(|row| check.for_backup(row)));
+        rows
+    };
+    decrypt_checkpoint(&mut stored, plain.try_clone()?, &mut header, &[key], &mut correct)?;
     plain.rewind()?;
 
     let data = (0..header.bytes).step_by(CHUNK_BYTES as usize).map(move |offset| {

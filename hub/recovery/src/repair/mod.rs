@@ -191,7 +191,7 @@ fn rebuild_anchor(
     report: &mut Report,
 ) -> Result<()> {
     let old = sources.config.hub.data_dir.join(ANCHOR_FOLDER);
-    let Outcome { missing, uncertain, guessed, .. } = rebuild_database(sources, base, &old, new)?;
+    let Outcome { missing, uncertain, overruled, guessed, .. } = rebuild_database(sources, base, &old, new)?;
     sources.keys.all.iter().try_for_each(|key| message_keys::remember(new, key))?;
     // Only after an unbroken log do the other replicas keep their copies, which must then equal the anchor's.
     let is_log_whole = base.later.is_empty() && base.restored.is_none() && !base.must_skip_records;
@@ -224,6 +224,12 @@ fn rebuild_anchor(
         report.lost(format!(
             "perhaps settings, subscriptions or old messages of {}, or changes to them",
             listed(&uncertain)
+        ));
+    }
+    if !overruled.is_empty() {
+        report.note(format!(
+            "the subscribers of {} are taken from the hub's own list, because the copies differ from it",
+            listed(&overruled)
         ));
     }
     let lacks_settings = !uncertain.is_empty() && request.backup.is_none();

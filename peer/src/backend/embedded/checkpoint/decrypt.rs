@@ -19,20 +19,23 @@ use super::{
 
 /// Writes the plain checkpoint to `out`, and returns how many messages stay encrypted in it.
 ///
-/// `header` gets the new size and hash. It keeps its digest, so that it can still be compared with the replicas. The error is
+/// `header` gets the new size, hash and counts. It keeps its digest, so that it can still be compared with the replicas. The error is
 /// `InvalidData` if `bytes` are no checkpoint.
+///
+/// `correct` gets each row, and `None` at the end. It returns the rows to write in that place.
 #[doc(hidden)]
 pub fn decrypt_checkpoint(
     bytes: &mut dyn Read,
     out: File,
     header: &mut v1::CheckpointHeader,
     keys: &[MessageKey],
+    correct: &mut dyn FnMut(Option<Kind>) -> Vec<Kind>,
 ) -> io::Result<u64> {
     let mut damage = None;
     let mut unreadable = 0;
     let rows =
         read_checkpoint_with_users(bytes).map_while(|row| row.map_err(|error| damage = Some(error)).ok());
-    let rows = rows.map(|mut row| {
+    let rows = rows.map(Some).chain([None]).flat_map(correct).map(|mut row| {
         if let Kind::MessageStored(message) = &mut row {
             unreadable += u64::from(decrypt_with(keys, message).is_err());
         }
@@ -45,6 +48,8 @@ pub fn decrypt_checkpoint(
 
     header.bytes = written.bytes;
     header.sha256 = written.sha256;
+    header.messages = written.messages;
+    header.restored = written.restored;
     Ok(unreadable)
 }
 
@@ -59,7 +64,7 @@ pub fn decrypt_checkpoint_file(
         return Ok(0);
     }
     let plain = file.with_extension("decrypted");
-    let result = decrypt_checkpoint(&mut File::open(file)?, open(&plain)?, header, keys);
+    let result = decrypt_checkpoint(&mut File::open(file)?, open(&plain)?, header, keys, &mut Vec::from_iter);
     if result.is_ok() {
         fs::rename(&plain, file)?;
     } else {

@@ -96,7 +96,10 @@ fn write_each(
         match &row {
             Kind::ForumStored(forum) => sql.forum(forum)?,
             Kind::SubscriptionStored(subscription) => sql.subscription(subscription)?,
-            Kind::MessageStored(message) => sql.message(message)?,
+            Kind::MessageStored(message) => {
+                sql.message(message)?;
+                sql.restored += u64::from(import::is_shown(message));
+            }
             Kind::UserStored(user) => {
                 // A forum's digest does not cover its users.
                 sql.user(user)?;
