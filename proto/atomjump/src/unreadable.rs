@@ -16,9 +16,8 @@ use crate::{
 
 /// What readers see in place of the text.
 pub const NOTICE: &str = "[This message cannot be decrypted.]";
-/// These enclose the ids to which the ciphertext is bound, and the envelope without its brackets.
-const OPEN: &str = BEFORE_CIPHERTEXT;
-const CLOSE: &str = "'></i>";
+/// This and [`BEFORE_CIPHERTEXT`] enclose the ids to which the ciphertext is bound, and the envelope without its brackets.
+const AFTER_CIPHERTEXT: &str = "'></i>";
 
 /// Whether a row of a file was encrypted by hubs. A dump of AtomJump may have any markup, so the text must say so too.
 pub fn is_ciphertext(row: &v1::MessageStored) -> bool {
@@ -44,7 +43,9 @@ pub fn placeholder(row: v1::MessageStored) -> v1::MessageStored {
     let recipient = row.whisper_to_id.unwrap_or(0);
     let envelope = row.html.trim_matches(['<', '>']);
     let is_well_formed = !envelope.contains(['\'', '<', '>']);
-    let html = format!("{notice}{OPEN}{forum_id} {id} {author} {recipient} {envelope}{CLOSE}");
+    let html = format!(
+        "{notice}{BEFORE_CIPHERTEXT}{forum_id} {id} {author} {recipient} {envelope}{AFTER_CIPHERTEXT}"
+    );
 
     let bare = v1::MessageStored { text, html: notice, ..row };
     sanitized(v1::MessageStored { html, ..bare.clone() }).ok().filter(|_| is_well_formed).unwrap_or(bare)
@@ -54,7 +55,7 @@ pub fn placeholder(row: v1::MessageStored) -> v1::MessageStored {
 ///
 /// An import changes only ids. All other bound columns come from the placeholder, so a visitor cannot reuse its markup in a post.
 pub fn ciphertext_in(row: &v1::MessageStored) -> Option<v1::MessageStored> {
-    let (inside, _) = row.html.split_once(OPEN)?.1.split_once(CLOSE)?;
+    let (inside, _) = row.html.split_once(BEFORE_CIPHERTEXT)?.1.split_once(AFTER_CIPHERTEXT)?;
     let mut parts = inside.splitn(5, ' ');
     let mut number = || parts.next()?.parse::<u32>().ok();
     let forum_id = number()?;
