@@ -35,10 +35,20 @@ pub(super) async fn verify(
         ms => Duration::from_millis(ms.into()).min(LISTENED_FOR),
     };
     let until = Instant::now() + within;
+    let is_void = |record| cx.log.read(|state| is_overtaken(state, record));
+    repeat_while_overtaken(|| audit(cx, forum, until), is_void, until).await
+}
+
+/// Repeats an audit that lacks a digest because a scrub has overtaken its mark.
+async fn repeat_while_overtaken<F: Future<Output = Result<v1::VerifyForumReply, Status>>>(
+    mut audit: impl FnMut() -> F,
+    is_void: impl Fn(u64) -> bool,
+    until: Instant,
+) -> Result<v1::VerifyForumReply, Status> {
     loop {
-        let reply = audit(cx, forum, until).await?;
+        let reply = audit().await?;
         let lacks_digest = reply.replicas.iter().any(|replica| replica.digest.is_empty());
-        let must_repeat = lacks_digest && cx.log.read(|state| is_overtaken(state, reply.record_id));
+        let must_repeat = lacks_digest && is_void(reply.record_id);
         if !must_repeat || Instant::now() >= until {
             return Ok(reply);
         }
@@ -175,6 +185,29 @@ mod tests {
         assert_eq!(silent.replicas.len(), 2);
         assert!(silent.replicas[1].digest.is_empty() && !silent.replicas[1].connected);
         assert!(!Digests::expecting(9, Vec::new()).reply(|_| true).equal, "nobody is not everybody");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_audit_is_repeated_only_while_a_scrub_has_cost_it_a_digest() {
+        // The marks are the records 1, 2, and so on. The last column is the mark whose reply the caller gets.
+        for (case, scrubbed_through, answers_from, within, expected) in [
+            ("two marks are overtaken", 2, 3, AUDIT_TIMEOUT, 3),
+            ("all digests came before the scrub", 2, 1, AUDIT_TIMEOUT, 1),
+            ("a peer is silent without a scrub", 0, 3, AUDIT_TIMEOUT, 1),
+            ("the time is up", 2, 3, Duration::ZERO, 1),
+        ] {
+            let mut record_id = 0;
+            let audit = || {
+                record_id += 1;
+                let second = (record_id >= answers_from).then(|| report(9, 7, 5));
+                let reply = of_two(Some(report(9, 7, 5)), second);
+                std::future::ready(Ok(v1::VerifyForumReply { record_id, ..reply }))
+            };
+            let is_void = |record| record <= scrubbed_through;
+
+            let reply = repeat_while_overtaken(audit, is_void, Instant::now() + within).await;
+            assert_eq!(reply.unwrap().record_id, expected, "{case}");
+        }
     }
 
     #[test]
