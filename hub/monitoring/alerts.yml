@@ -116,7 +116,7 @@ groups:
 
       - alert: LoopNearlyFull
         expr: >-
-          loop_held{what=~"forums|peers|content_files|open_tasks|uploads|accounts|known_messages|sites|sites_bytes|tombstones|authors|message_ids|user_ids"}
+          loop_held{what=~"forums|peers|content_files|open_tasks|uploads|accounts|known_messages|edited_texts|sites|sites_bytes|tombstones|authors|message_ids|user_ids"}
           / loop_held_limit >= 0.8
         for: 10m
         labels: { severity: ticket }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use loop_hub_consensus::{environment::Environment, log::AgreedLog};
 use loop_net::sizes::ResourceUsage;
-use loop_raft_store::machine::{aside, bounds::LOG_BUDGETS_FOR_STEPS, last_said, mail::ASKED_MAX};
+use loop_raft_store::machine::{HubState, aside, bounds::LOG_BUDGETS_FOR_STEPS, last_said, mail::ASKED_MAX};
 use metrics::gauge;
 
 use crate::usage;
@@ -57,6 +57,12 @@ fn agreed(log: &AgreedLog) -> Vec<ResourceUsage> {
         size("invitations_ended", counts.invitations_ended, bounds.invitations_kept),
         size("open_messages", counts.open_messages, bounds.open_messages_max),
         size("last_said", counts.last_said, last_said::SAID_MAX as u64),
+        size("edited_texts", log.read(HubState::edited_texts), bounds.fingerprints_max),
+        size(
+            "subscribers",
+            log.read(HubState::listed_subscribers),
+            log.read(HubState::listed_subscribers_max),
+        ),
         size("uploads_unnamed", unnamed, log.read(usage::images_max)),
         size("mails_asked", mails, ASKED_MAX as u64),
         size("sessions", counts.sessions, bounds.sessions_max),

@@ -2,9 +2,10 @@
 //!
 //! The ciphertext from before an edit still decrypts. A fingerprint reveals it, but old messages lose theirs. Few messages are edited,
 //! so these hashes can stay. They need no key, because a peer can only choose among the versions that hubs have encrypted.
+//!
+//! A hash lives as long as its message. If hashes were evicted, a visitor could push out other people's with edits of their own.
 
-use std::{collections::BTreeMap, sync::Arc};
-
+use imbl::OrdMap;
 use loop_atomjump::{is_edited, message_of};
 use loop_proto::{
     ids::ForumId,
@@ -14,20 +15,17 @@ use sha2::{Digest, Sha256};
 
 use super::{fingerprints::KnownMessages, forum::Forum, state::HubState};
 
-/// Above this number in one forum, the oldest message loses its hash.
-const EDITED_MAX: usize = 4096;
-
 /// What the hubs know of one forum's edited messages.
 #[derive(Default)]
 pub struct EditedTexts {
-    hashes: Arc<BTreeMap<u32, u32>>,
+    hashes: OrdMap<u32, u32>,
     known: Option<KnownMessages>,
 }
 
 impl EditedTexts {
     /// Takes them from the state, which is cheap.
     pub fn of(state: &HubState, forum: &Forum) -> Self {
-        let hashes = Arc::clone(&forum.occupancy.edits);
+        let hashes = forum.occupancy.edits.clone();
         let known = state.known_messages(forum.id).filter(|_| !hashes.is_empty());
         Self { hashes, known }
     }
@@ -42,6 +40,19 @@ impl EditedTexts {
     }
 }
 
+#[doc(hidden)]
+impl HubState {
+    /// Returns whether an edit of this row needs another hash, although there are as many as the quota `fingerprints` allows.
+    pub fn lacks_room_for_edit(&self, forum: ForumId, row: &v1::MessageStored) -> bool {
+        let needs_hash = |forum: &Forum| {
+            let encrypted = self.rows_to_encrypt(forum).max(forum.occupancy.forms.encrypted);
+            encrypted.covers(row) && !forum.occupancy.edits.contains_key(&row.id)
+        };
+        self.edited_texts() as u64 >= self.bounds.fingerprints_max
+            && self.forum(forum).is_some_and(needs_hash)
+    }
+}
+
 /// Follows a fact that has joined the log. The forms of the forum's rows must already include it.
 pub(super) fn follow(forum: &mut Forum, fact: &v1::Fact) {
     let occupancy = &mut forum.occupancy;
@@ -50,13 +61,9 @@ pub(super) fn follow(forum: &mut Forum, fact: &v1::Fact) {
         && occupancy.forms.encrypted.covers(row)
         && is_edited(row)
     {
-        let hashes = Arc::make_mut(&mut occupancy.edits);
-        hashes.insert(row.id, hash(row));
-        if hashes.len() > EDITED_MAX {
-            hashes.pop_first();
-        }
+        occupancy.edits.insert(row.id, hash(row));
     } else if let Some(id) = message_of(fact).filter(|id| occupancy.edits.contains_key(id)) {
-        Arc::make_mut(&mut occupancy.edits).remove(&id);
+        occupancy.edits.remove(&id);
     }
 }
 
@@ -64,8 +71,24 @@ pub(super) fn follow(forum: &mut Forum, fact: &v1::Fact) {
 pub(super) fn forget(state: &mut HubState, forum: ForumId) {
     if state.forum(forum).is_some_and(|forum| !forum.occupancy.edits.is_empty()) {
         let now = state.elapsed_time();
-        state.forums.change(forum, now, |forum| forum.occupancy.edits = Arc::default());
+        state.forums.change(forum, now, |forum| forum.occupancy.edits.clear());
     }
+}
+
+/// Returns each hash as two numbers for a snapshot: the forum's id with the message's id, and the hash.
+pub(super) fn words(state: &HubState) -> impl Iterator<Item = [u64; 2]> {
+    state.forums().flat_map(|forum| {
+        let high = u64::from(forum.id.get()) << 32;
+        forum.occupancy.edits.iter().map(move |(id, hash)| [high | u64::from(*id), u64::from(*hash)])
+    })
+}
+
+/// Stores one entry of [`words`], unless its forum is unknown.
+pub(super) fn put_words(state: &mut HubState, [ids, hash]: [u64; 2]) {
+    let Some(forum) = ForumId::new((ids >> 32) as u32) else { return };
+    state.forums.edit(forum, |forum| {
+        forum.occupancy.edits.insert(ids as u32, hash as u32);
+    });
 }
 
 fn hash(row: &v1::MessageStored) -> u32 {

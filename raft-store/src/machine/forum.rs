@@ -16,7 +16,7 @@ use loop_proto::{
 };
 
 use super::{
-    forum_index::{ForumIndex, Holdings, Traits},
+    forum_index::{ForumIndex, Holdings, ListLengths, Traits},
     gap::{Donor, Gap},
     occupancy::Occupancy,
     record::Assignment,
@@ -220,6 +220,10 @@ impl Forum {
             copies_at_rest: u8::try_from(copies).unwrap_or(0),
             is_private: self.is_private(),
             has_gap: self.gap.is_some(),
+            lists: ListLengths {
+                edits: self.occupancy.edits.len(),
+                subscribers: self.occupancy.subscribers.as_ref().map_or(0, |list| list.user_ids.len()),
+            },
         }
     }
 }
@@ -316,6 +320,11 @@ impl Forums {
     /// How many forums a peer has.
     pub fn holdings(&self, peer: PeerId) -> Holdings {
         self.index.holdings(peer)
+    }
+
+    /// Returns the lengths of all forums' lists together.
+    pub(super) fn list_lengths(&self) -> ListLengths {
+        self.index.lists
     }
 
     fn found<'a>(&'a self, ids: impl Iterator<Item = ForumId> + 'a) -> impl Iterator<Item = &'a Forum> + 'a {
@@ -422,7 +431,7 @@ impl Forums {
     }
 
     /// Changes anything of a forum but its id and key. The index of replicas is the caller's matter.
-    fn edit(&mut self, id: ForumId, change: impl FnOnce(&mut Forum)) {
+    pub(super) fn edit(&mut self, id: ForumId, change: impl FnOnce(&mut Forum)) {
         let Some(forum) = self.by_id.get_mut(&id).map(Arc::make_mut) else { return };
         let before = forum.traits();
         change(forum);

@@ -26,6 +26,21 @@ pub struct Holdings {
     pub open: usize,
 }
 
+/// The lengths of the lists that visitors can make grow, for one forum or for all together.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct ListLengths {
+    pub edits: usize,
+    pub subscribers: usize,
+}
+
+impl ListLengths {
+    /// Replaces one forum's share of these totals.
+    fn replace(&mut self, before: Self, after: Self) {
+        self.edits = self.edits - before.edits + after.edits;
+        self.subscribers = self.subscribers - before.subscribers + after.subscribers;
+    }
+}
+
 /// What a forum is found by, besides its replicas.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Traits {
@@ -37,6 +52,7 @@ pub(super) struct Traits {
     /// It has a password.
     pub is_private: bool,
     pub has_gap: bool,
+    pub lists: ListLengths,
 }
 
 /// All indexes.
@@ -52,6 +68,7 @@ pub(super) struct ForumIndex {
     with_gap: OrdSet<((), ForumId)>,
     /// Peers without any forum are not in it.
     holdings: BTreeMap<PeerId, Holdings>,
+    pub lists: ListLengths,
 }
 
 impl ForumIndex {
@@ -67,6 +84,7 @@ impl ForumIndex {
             self.empty.insert((since, id));
         }
         shift(&mut self.with_gap, id, None, traits.has_gap.then_some(()));
+        self.lists.replace(ListLengths::default(), traits.lists);
         self.enter_replicas(id, traits.is_private, replicas);
     }
 
@@ -82,6 +100,7 @@ impl ForumIndex {
             self.empty.remove(&(since, id));
         }
         shift(&mut self.with_gap, id, traits.has_gap.then_some(()), None);
+        self.lists.replace(traits.lists, ListLengths::default());
         self.leave_replicas(id, traits.is_private, replicas);
     }
 
@@ -97,6 +116,7 @@ impl ForumIndex {
         shift(&mut self.waiting, id, before.waits_since, after.waits_since);
         shift(&mut self.empty, id, before.empty_since, after.empty_since);
         shift(&mut self.with_gap, id, before.has_gap.then_some(()), after.has_gap.then_some(()));
+        self.lists.replace(before.lists, after.lists);
         if before.is_private != after.is_private {
             self.leave_replicas(id, before.is_private, replicas);
             self.enter_replicas(id, after.is_private, replicas);

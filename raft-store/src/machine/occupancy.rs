@@ -4,11 +4,9 @@
 //! counted by id, so reporting the same deletion again and again does not make a forum look empty. Never
 //! reads a text.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeSet, sync::Arc};
 
+use imbl::OrdMap;
 use loop_proto::{
     ids::{HubTime, MessageId},
     v1,
@@ -33,7 +31,7 @@ pub struct Occupancy {
     /// Whether its peers have got the messages plain or encrypted.
     pub(super) forms: RowForms,
     /// The hashes of its edited, encrypted messages, by their ids.
-    pub(super) edits: Arc<BTreeMap<u32, u32>>,
+    pub(super) edits: OrdMap<u32, u32>,
     /// Who reads the messages to its group user; `None`: only its peers know.
     pub(super) subscribers: Option<Arc<v1::ForumSubscribers>>,
 }
@@ -48,7 +46,7 @@ impl Occupancy {
             unfinished: 0,
             empty_since: Some(now),
             forms: RowForms::default(),
-            edits: Arc::default(),
+            edits: OrdMap::new(),
             subscribers: None,
         }
     }

@@ -8,6 +8,7 @@ mod closing;
 mod content;
 mod copies;
 mod digest;
+mod edits;
 mod encryption;
 #[path = "../executor/mod.rs"]
 mod executor;

@@ -22,6 +22,9 @@ use crate::{
     windows::{HubView, Missing},
 };
 
+const NO_ROOM_FOR_EDITS: &str =
+    "no more private messages can be edited until the operator raises the quota `fingerprints`";
+
 impl Calls {
     /// Edits a message, or changes a reaction to it.
     pub(super) async fn submit_revision(
@@ -103,6 +106,7 @@ impl Calls {
             Revision::Edit(text) => UploadName::all_in(text).iter().map(|name| name.to_wire()).collect(),
             Revision::React { .. } => Vec::new(),
         };
+        let is_edit = matches!(revision, Revision::Edit(_));
         let mut unverified = None;
         while Instant::now() < deadline {
             let row = self.windows.row(grant, id.get(), deadline).await?.ok_or(RevisionError::NotFound)?;
@@ -111,7 +115,7 @@ impl Calls {
                 return Ok(());
             };
             self.screen_revision(write, revision, Some(&row))?;
-            if matches!(revision, Revision::Edit(_)) {
+            if is_edit {
                 self.unpin(write, id, deadline).await?;
             }
             let known = self
@@ -124,7 +128,7 @@ impl Calls {
                 let revise = v1::ReviseMessage {
                     // Fingerprints cover only what readers are shown.
                     message: Some(restored(message)),
-                    is_edit: matches!(revision, Revision::Edit(_)),
+                    is_edit,
                     fingerprint: read.hash,
                     uploads: uploads.clone(),
                     read_at: 0,
@@ -134,6 +138,13 @@ impl Calls {
                     Ok(()) => return Ok(()),
                     // Somebody else has changed it first.
                     Err(ProposeError::Rejected(no)) if no.code() == RejectionCode::NotCaughtUp => {}
+                    Err(ProposeError::Rejected(no))
+                        if no.code() == RejectionCode::Full
+                            && is_edit
+                            && self.log.read(|state| state.lacks_room_for_edit(grant.forum(), &row)) =>
+                    {
+                        return Err(CallError::Full(NO_ROOM_FOR_EDITS).into());
+                    }
                     Err(error) => return Err(not_revised(&error).into()),
                 }
             // The log is a moment ahead of the rows, so only the same difference twice is a wrong row.

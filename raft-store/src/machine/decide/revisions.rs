@@ -14,7 +14,7 @@ use super::{
         uploads::UploadStep,
     },
     aside::check_room_aside,
-    decision::{Decided, Decision, check_room_for_work, known_forum, next_record, rejection},
+    decision::{Decided, Decision, check_room_for_work, full, known_forum, next_record, rejection},
     import::is_changed_since,
     uploads,
 };
@@ -47,6 +47,9 @@ pub(super) fn revise_message(state: &HubState, command: ReviseMessage) -> Decide
     };
     if !is_current {
         return Err(rejection(RejectionCode::NotCaughtUp, 0, forum.newest_record));
+    }
+    if is_edit && state.lacks_room_for_edit(forum.id, &message) {
+        return Err(full(state.bounds.fingerprints_max));
     }
     let facts = v1::Facts { facts: vec![v1::Fact { kind: Some(Kind::MessageStored(message)) }] };
     let body = RecordBody::Facts(FactsBody::with(forum.epoch, &facts));

@@ -58,6 +58,9 @@ pub fn digest(state: &HubState, index: u64) -> u32 {
     for forum in state.forums.sample(round) {
         // A hub that came here by a snapshot of an earlier version knows these less well, and the machine decides nothing by them.
         sum.message(&ForumFrame { waits_since: None, newest_facts: None, ..forum_frame(forum) });
+        for hash in forum.occupancy.edits.values().rev().take(KNOWN) {
+            sum.number(u64::from(*hash));
+        }
         let Some(known) = state.known_messages(forum.id) else { continue };
         known.messages().rev().take(KNOWN).for_each(|message| sum.known(message));
         // Earlier hubs, which look at the newest alone, would be taken for wrong.

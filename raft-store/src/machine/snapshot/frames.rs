@@ -13,6 +13,7 @@ use super::{
         aside::Kept,
         attendance::Attendance,
         content::ContentFile,
+        edits,
         fingerprints::{Fingerprint, Known},
         forum::Forum,
         gap::{Donor, Gap},
@@ -103,6 +104,7 @@ pub(super) fn frames(state: &HubState) -> impl Iterator<Item = Frame<'_>> {
         .chain(state.sites.after(None).map(|entry| Frame::Site(entry)))
         .chain(word_frames(state.tombstones.words()))
         .chain(word_frames(state.authors.words()))
+        .chain(word_frames(edits::words(state)))
 }
 
 fn word_frames<'a>(mut entries: impl Iterator<Item = [u64; 2]>) -> impl Iterator<Item = Frame<'a>> {
@@ -172,6 +174,7 @@ pub(super) fn head_but_for_tasks(state: &HubState) -> Head {
         site_entries: state.sites.len() as u64,
         tombstones: state.tombstones.len() as u64,
         authors: state.authors.len() as u64,
+        edited_texts: state.edited_texts() as u64,
         mail: (state.mail != Mail::default()).then(|| mail_frame(&state.mail)),
         join_codes: (state.join_codes != JoinCodes::default()).then(|| join_codes_frame(&state.join_codes)),
         known: state.fingerprints.forums() as u64,
@@ -321,7 +324,6 @@ pub(super) fn forum_frame(forum: &Forum) -> ForumFrame {
         plain_while_confined: forum.occupancy.forms.plain_while_confined,
         encrypted: forum.occupancy.forms.encrypted as u32,
         subscribers: forum.subscribers().cloned(),
-        edits: forum.occupancy.edits.as_ref().clone(),
     }
 }
 

@@ -8,6 +8,7 @@ use super::{
         aside::Kept,
         attendance::Attendance,
         content::ContentFile,
+        edits,
         fingerprints::{Fingerprint, Known},
         forum::{Access, Forum, Forums},
         gap::{Donor, Gap},
@@ -122,6 +123,7 @@ pub(super) fn state(frames: &mut Reader<'_>, known: u32) -> Read<HubState> {
     read_sites(frames, head.site_entries, &mut state)?;
     read_words(frames, head.tombstones, |words| state.tombstones.put_words(words))?;
     read_words(frames, head.authors, |words| state.authors.put_words(words))?;
+    read_words(frames, head.edited_texts, |words| edits::put_words(&mut state, words))?;
     if !frames.is_at_end() {
         return Err(bad("bytes follow the last frame"));
     }
@@ -327,7 +329,7 @@ fn read_occupancy(frame: &ForumFrame) -> Read<Occupancy> {
         finished: (!frame.many_messages).then_some(finished),
         unfinished: 0,
         empty_since: frame.empty_since_ms.map(HubTime),
-        edits: Arc::new(frame.edits.clone()),
+        edits: imbl::OrdMap::new(),
         subscribers: frame.subscribers.clone().map(Arc::new),
         forms: RowForms {
             plain_with_recipient: frame.plain_with_recipient,

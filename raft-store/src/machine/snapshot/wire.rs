@@ -1,7 +1,5 @@
 //! The messages that a snapshot is made of. Field numbers are for ever.
 
-use std::collections::BTreeMap;
-
 use bytes::Bytes;
 use loop_proto::v1;
 use prost::Message;
@@ -102,9 +100,11 @@ pub(super) struct Head {
     pub rewritten_at_ms: u64,
     #[prost(uint32, repeated, tag = "42")]
     pub plaintext_peers: Vec<u32>,
+    #[prost(uint64, tag = "43")]
+    pub edited_texts: u64,
 }
 
-/// Some tombstones, or some entries of the index of authors: two numbers of each.
+/// Some tombstones, entries of the index of authors, or hashes of edited texts: two numbers of each.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct WordsFrame {
     #[prost(uint64, repeated, tag = "1")]
@@ -388,8 +388,6 @@ pub(super) struct ForumFrame {
     pub encrypted: u32,
     #[prost(message, optional, tag = "30")]
     pub subscribers: Option<v1::ForumSubscribers>,
-    #[prost(btree_map = "uint32, fixed32", tag = "31")]
-    pub edits: BTreeMap<u32, u32>,
 }
 
 #[derive(Clone, PartialEq, Message)]
