@@ -6,7 +6,7 @@ use loop_proto::{
 };
 use loop_raft_store::machine::{Bounds, EditedTexts, level};
 
-use crate::story::Story;
+use crate::story::{Story, apply_nth};
 
 const FORUM: u32 = 178;
 
@@ -90,7 +90,8 @@ fn the_totals_fall_when_messages_or_forums_go() {
     store(&mut story, (1..=3).map(whisper).map(edited));
     story.write(FORUM, "this creates user 414", "session");
     let subscribe = v1::Subscribe { forum_id: FORUM, user_id: 414, active: true, ..Default::default() };
-    assert_eq!(refusal(&mut story, Body::Subscribe(subscribe)), None);
+    // The story's model of the peers has no subscriptions, so only the state gets this command.
+    apply_nth(&mut story.state, 1, 1_000_000, Body::Subscribe(subscribe));
     assert_eq!(story.state.listed_subscribers(), 1);
 
     for (case, id, expired_before_s, left) in [("erasure", 3, 0, 2), ("retention", 2, 1, 1)] {

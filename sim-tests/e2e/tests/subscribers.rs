@@ -66,7 +66,7 @@ async fn a_backup_corrects_and_reports_the_subscribers_of_a_volunteers_only_copy
     rusqlite::Connection::open(peer.data_dir().join("loop.sqlite3"))?.execute(&forge, [])?;
     peer.start("")?;
     eventually("the peer's return", PATIENCE, || eve.write("garden", "roses")).await;
-    hub.until("the peer is connected", "status", |said| said["connected_peers"] == 1).await;
+    hub.until("the peer is connected", "peers", |said| said["peers"][0]["connected_to_hub"] == 1).await;
 
     let report = hub.done(&format!("backup {}/forged", folder.path().display())).await?;
     assert!(report["forums"][0]["messages"].as_u64() >= Some(2), "{report}");
