@@ -47,7 +47,8 @@ pub fn serve(
         let edge = Arc::new(Edge::new(config, gateway, mounts, env, shutdown.clone())?);
         let service = move |request| {
             let edge = edge.clone();
-            async move { edge.answer(request).await }
+            // hyper keeps room for this future as long as the connection is open. Without the box, that is 5 KiB.
+            Box::pin(async move { edge.answer(request).await })
         };
         server::serve_counting(
             acceptors,
