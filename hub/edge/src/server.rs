@@ -3,13 +3,14 @@
 use std::{io, sync::Arc};
 
 use futures::future::BoxFuture;
+use hyper::server::conn::http1;
 use hyper_util::{
     rt::{TokioExecutor, TokioTimer},
     server::conn::auto,
 };
 use loop_net::{
     io::Acceptor,
-    server::{self, Limits, Protocol},
+    server::{self, Limits, Protocol, Protocols},
     timed_io::Patience,
 };
 use loop_proto::overload::Resource;
@@ -52,7 +53,7 @@ pub fn serve(
         };
         server::serve_counting(
             acceptors,
-            protocol(),
+            Protocols { auto: protocol(), http1: Some(http1_protocol()) },
             limits,
             service,
             shutdown,
@@ -84,9 +85,21 @@ pub fn limits(port: &'static str, config: &HttpConfig) -> Limits {
     }
 }
 
+/// HTTP/1 alone. Its settings must equal those in [`protocol`], whose builder does not expose them.
+fn http1_protocol() -> http1::Builder {
+    let mut http = http1::Builder::new();
+    http.timer(TokioTimer::new())
+        .header_read_timeout(None)
+        .auto_date_header(false)
+        .half_close(true)
+        .max_buf_size(HEAD_BYTES_MAX);
+    http
+}
+
 /// Both versions of HTTP.
 pub fn protocol() -> Protocol {
     let mut http = auto::Builder::new(TokioExecutor::new());
+    // `http1_protocol` repeats these settings.
     http.http1()
         .timer(TokioTimer::new())
         // Kept by `TimedIo`; and the clock of `Date` is ours.

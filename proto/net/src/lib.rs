@@ -19,6 +19,7 @@ pub mod mysql;
 pub mod passes;
 #[doc(hidden)]
 pub mod paths;
+mod peekable;
 mod pipelining;
 pub mod places;
 pub mod private_file;

@@ -21,6 +21,7 @@ use futures::future::join_all;
 use http::{Request, Response, StatusCode};
 use hyper::{
     body::{Body, Frame, Incoming, SizeHint},
+    server::conn::http1,
     service::service_fn,
 };
 use hyper_util::{
@@ -40,11 +41,12 @@ use crate::{
     callers::{ByHub, CameFrom, OverTls},
     channel::FRAME_BYTES,
     io::{Acceptor, BoxedConnection, Greeted, Handshake},
+    peekable::Peekable,
     pipelining::Pipelining,
     places::{Place, Places},
     proxies::TrustedProxies,
     pulse::Pulse,
-    timed_io::{Activity, InFlight, Patience, TimedIo},
+    timed_io::{Activity, InFlight, PREFACE, Patience, TimedIo},
     untaken::Untaken,
 };
 
@@ -75,6 +77,22 @@ const GIVEN_UP_MAX: usize = 256;
 
 /// Which versions of HTTP are spoken, and their settings.
 pub type Protocol = auto::Builder<TokioExecutor>;
+
+/// The servers among which a port chooses for each connection.
+#[doc(hidden)]
+pub struct Protocols {
+    /// This one detects the version of HTTP.
+    pub auto: Protocol,
+    /// If given, this one serves the connections whose first byte rules out HTTP/2, which saves 8 KiB for each.
+    /// The reason is that `auto` passes on the first request in two reads, and hyper then doubles its buffer for good.
+    pub http1: Option<http1::Builder>,
+}
+
+impl From<Protocol> for Protocols {
+    fn from(auto: Protocol) -> Self {
+        Self { auto, http1: None }
+    }
+}
 
 /// What a port allows.
 #[derive(Clone, Debug)]
@@ -134,7 +152,7 @@ pub async fn serve<S, F, B>(
 #[doc(hidden)]
 pub async fn serve_counting<B, F>(
     acceptors: Vec<Box<dyn Acceptor>>,
-    http: Protocol,
+    http: impl Into<Protocols>,
     limits: Limits,
     service: impl Fn(Request<Incoming>) -> F + Send + Sync + 'static,
     shutdown: CancellationToken,
@@ -152,7 +170,7 @@ pub async fn serve_counting<B, F>(
         connections: TaskTracker::new(),
         refusals,
         resource,
-        http,
+        http: http.into(),
         limits,
         service,
         shutdown,
@@ -176,7 +194,7 @@ struct Server<S> {
     connections: TaskTracker,
     refusals: Refusals,
     resource: Resource,
-    http: Protocol,
+    http: Protocols,
     limits: Limits,
     service: S,
     shutdown: CancellationToken,
@@ -278,6 +296,16 @@ where
         }
     }
 
+    /// Waits for the client's first byte of HTTP. Returns `None` if the connection must end instead.
+    async fn first_byte(&self, io: &mut Peekable<TimedIo>, activity: &Activity) -> Option<u8> {
+        tokio::select! {
+            biased;
+            first = io.peek() => first.ok(),
+            () = self.shutdown.cancelled() => None,
+            () = activity.is_to_leave() => None,
+        }
+    }
+
     async fn connection(self: Arc<Self>, caller: Caller, place: Place) {
         let (activity, from, pulse) = (Arc::new(Activity::default()), caller.from, Pulse::default());
         // Below TLS, which gives nothing on before a whole record has come.
@@ -285,7 +313,13 @@ where
         self.places.seat(&activity);
         let kept = (place, Open::one_more(self.limits.port));
         let Some(Greeted { io, is_secure, is_hub }) = self.greet(caller, &activity).await else { return };
-        let io = TokioIo::new(TimedIo::new(io, activity.clone(), self.limits.patience, kept));
+        let mut io = Peekable::new(TimedIo::new(io, activity.clone(), self.limits.patience, kept));
+        let mut http1 = self.http.http1.as_ref();
+        if http1.is_some() {
+            let Some(first) = self.first_byte(&mut io, &activity).await else { return };
+            http1 = http1.filter(|_| first != PREFACE[0]);
+        }
+
         let pipelining = Pipelining::default();
         let service = service_fn(|mut request: Request<Incoming>| {
             request.extensions_mut().insert(CameFrom(from));
@@ -309,7 +343,27 @@ where
                 Ok::<_, Infallible>(answer.map(|body| server.hand_over(body, activity, request_in_flight)))
             }
         });
-        let mut connection = pin!(self.http.serve_connection_with_upgrades(io, service));
+
+        let io = TokioIo::new(io);
+        if let Some(http1) = http1 {
+            let connection = pin!(http1.serve_connection(io, service).with_upgrades());
+            self.drive(connection, http1::UpgradeableConnection::graceful_shutdown, &pipelining, &activity)
+                .await;
+        } else {
+            let connection = pin!(self.http.auto.serve_connection_with_upgrades(io, service));
+            self.drive(connection, auto::UpgradeableConnection::graceful_shutdown, &pipelining, &activity)
+                .await;
+        }
+    }
+
+    /// Runs a connection until it ends, the port shuts down, or its place is needed.
+    async fn drive<C: Future>(
+        &self,
+        mut connection: Pin<&mut C>,
+        graceful_shutdown: fn(Pin<&mut C>),
+        pipelining: &Pipelining,
+        activity: &Activity,
+    ) {
         // How a connection ended is the client's affair: garbage, resets and time-outs are everyday.
         let within = tokio::select! {
             _ = pipelining.drive(connection.as_mut()) => return,
@@ -319,7 +373,7 @@ where
                 false => LEAVES_WITHIN,
             },
         };
-        connection.as_mut().graceful_shutdown();
+        graceful_shutdown(connection.as_mut());
         let _ = timeout(within, connection).await;
     }
 

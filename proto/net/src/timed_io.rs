@@ -26,7 +26,7 @@ use tokio::{
 use crate::io::BoxedConnection;
 
 /// What an HTTP/2 client says first.
-const PREFACE: &[u8; 24] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
+pub(crate) const PREFACE: &[u8; 24] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
 /// What an HTTP/2 server says before it is answered, at most: settings, a ping, a window.
 const CONTROL_BYTES_MAX: usize = 64;

@@ -1,15 +1,7 @@
 //! How connections begin on a port that speaks TLS: with a handshake or, where that will do, in plain text. Whoever else speaks
 //! plain text gets one answer, which says what to do.
 
-use std::{
-    convert::Infallible,
-    future::ready,
-    io,
-    net::SocketAddr,
-    pin::Pin,
-    sync::Arc,
-    task::{Context, Poll},
-};
+use std::{convert::Infallible, future::ready, io, net::SocketAddr, sync::Arc};
 
 use futures::future::BoxFuture;
 use http::{Request, Response, StatusCode, header::CONTENT_TYPE};
@@ -19,12 +11,14 @@ use hyper_util::{
     server::conn::auto,
 };
 use rustls::ServerConfig;
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, ReadBuf};
 use tokio_rustls::TlsAcceptor;
 use tonic::{Status, body::Body};
 
 use super::plain_text::PlainText;
-use crate::io::{Acceptor, BoxedConnection, Greeted, Handshake};
+use crate::{
+    io::{Acceptor, BoxedConnection, Greeted, Handshake},
+    peekable::Peekable,
+};
 
 /// The first byte of a handshake. No version of HTTP begins with it.
 const HANDSHAKE: u8 = 0x16;
@@ -49,12 +43,12 @@ impl Server {
 }
 
 impl Handshake for Server {
-    fn greet(&self, mut io: BoxedConnection, from: SocketAddr) -> BoxFuture<'static, Option<Greeted>> {
+    fn greet(&self, io: BoxedConnection, from: SocketAddr) -> BoxFuture<'static, Option<Greeted>> {
         let (tls, refusal) = (self.tls.clone(), self.refusal);
         let may_be_plain = self.plain_text.will_do_from(from.ip());
         Box::pin(async move {
-            let first = io.read_u8().await.ok()?;
-            let io = Begun { first: Some(first), io };
+            let mut io = Peekable::new(io);
+            let first = io.peek().await.ok()?;
             if first == HANDSHAKE {
                 let io = tls.accept(io).await.ok()?;
                 // Nobody is asked for a certificate but by hubs for one of their group, and none other is taken.
@@ -71,7 +65,7 @@ impl Handshake for Server {
 }
 
 /// Answers whatever is asked with `why`.
-async fn refuse(io: Begun, why: &'static str) {
+async fn refuse(io: Peekable<BoxedConnection>, why: &'static str) {
     let answer =
         service_fn(move |request: Request<Incoming>| ready(Ok::<_, Infallible>(refusal(&request, why))));
     // Whether it listens is its own affair.
@@ -105,53 +99,5 @@ impl Acceptor for Guarded {
 
     fn handshake(&self) -> Option<Arc<dyn Handshake>> {
         Some(self.server.clone())
-    }
-}
-
-/// A connection of which one byte has been looked at.
-struct Begun {
-    first: Option<u8>,
-    io: BoxedConnection,
-}
-
-impl AsyncRead for Begun {
-    fn poll_read(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        buf: &mut ReadBuf<'_>,
-    ) -> Poll<io::Result<()>> {
-        if buf.remaining() > 0
-            && let Some(first) = self.first.take()
-        {
-            buf.put_slice(&[first]);
-            return Poll::Ready(Ok(()));
-        }
-        Pin::new(&mut self.io).poll_read(cx, buf)
-    }
-}
-
-impl AsyncWrite for Begun {
-    fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.io).poll_write(cx, buf)
-    }
-
-    fn poll_write_vectored(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        bufs: &[io::IoSlice<'_>],
-    ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.io).poll_write_vectored(cx, bufs)
-    }
-
-    fn is_write_vectored(&self) -> bool {
-        self.io.is_write_vectored()
-    }
-
-    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.io).poll_flush(cx)
-    }
-
-    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.io).poll_shutdown(cx)
     }
 }
