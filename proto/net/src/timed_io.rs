@@ -31,6 +31,9 @@ pub(crate) const PREFACE: &[u8; 24] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 /// What an HTTP/2 server says before it is answered, at most: settings, a ping, a window.
 const CONTROL_BYTES_MAX: usize = 64;
 
+/// The pieces of a write up to this size are joined. That is cheaper than `writev`, which goes through the kernel's file layer.
+const JOINED_BYTES_MAX: usize = 1024;
+
 /// What the connection and the requests on it tell one another.
 pub struct Activity {
     began_at: Instant,
@@ -304,6 +307,15 @@ impl AsyncWrite for TimedIo {
         cx: &mut Context<'_>,
         bufs: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
+        if bufs.iter().map(|piece| piece.len()).sum::<usize>() <= JOINED_BYTES_MAX {
+            let mut buffer = [0; JOINED_BYTES_MAX];
+            let mut joined = ReadBuf::new(&mut buffer);
+            for piece in bufs {
+                joined.put_slice(piece);
+            }
+            return self.poll_write(cx, joined.filled());
+        }
+
         let this = self.get_mut();
         let result = Pin::new(&mut this.io).poll_write_vectored(cx, bufs);
         this.wrote(cx, result)
@@ -487,6 +499,22 @@ mod tests {
         client.read_exact(&mut [0; 1000]).await.unwrap();
         taking.await.unwrap();
         assert!(activity.is_idle());
+    }
+
+    #[tokio::test]
+    async fn a_partial_write_of_pieces_reports_what_was_sent_whether_or_not_they_are_joined() {
+        for length in [JOINED_BYTES_MAX, JOINED_BYTES_MAX + 1] {
+            let (mut client, mut io, _) = pair();
+            let bytes: Vec<u8> = (0..=u8::MAX).cycle().take(length).collect();
+            let pieces: Vec<_> = bytes.chunks(10).map(io::IoSlice::new).collect();
+            let written = io.write_vectored(&pieces).await.unwrap();
+            drop(io);
+
+            let mut received = Vec::new();
+            client.read_to_end(&mut received).await.unwrap();
+            assert_eq!(written, 64);
+            assert_eq!(received, bytes[..written]);
+        }
     }
 
     #[tokio::test(start_paused = true)]
