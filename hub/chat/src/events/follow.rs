@@ -1,11 +1,11 @@
 //! The loop behind every stream: wait for a sign or for silence, look, and tell what there is.
 
-use std::{sync::Arc, time::Duration};
+use std::{pin::Pin, sync::Arc, time::Duration};
 
 use futures::{Stream, stream};
 use loop_hub_consensus::log::AgreedLog;
 use loop_hub_gateway::{CallError, SharedEvent};
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, Sleep, sleep};
 
 /// Less than the minute after which proxies drop what is silent.
 pub(super) const HEARTBEAT_EVERY: Duration = Duration::from_secs(10);
@@ -46,24 +46,30 @@ pub(super) trait Follower: Send + 'static {
 
 /// All that a follower tells, up to its first error. It is boxed, because a stream would keep several copies of it.
 pub(super) fn follow<F: Follower>(follower: Box<F>) -> impl Stream<Item = Result<F::Item, F::Error>> + Send {
-    stream::try_unfold(
-        follower,
-        |mut follower| async move { Ok(Some((next(&mut *follower).await?, follower))) },
-    )
+    // The stream keeps one timer, because postponing it takes no lock, while each new one would lock the runtime's timers twice.
+    let silence = Box::pin(sleep(HEARTBEAT_EVERY));
+    stream::try_unfold((follower, silence), |(mut follower, mut silence)| async move {
+        let item = next(&mut *follower, silence.as_mut()).await?;
+        Ok(Some((item, (follower, silence))))
+    })
 }
 
 /// The large futures are boxed, so that an idle reader keeps little.
-async fn next<F: Follower>(follower: &mut F) -> Result<F::Item, F::Error> {
-    let mut silent_at = Instant::now() + HEARTBEAT_EVERY;
+async fn next<F: Follower>(follower: &mut F, mut silence: Pin<&mut Sleep>) -> Result<F::Item, F::Error> {
+    silence.as_mut().reset(Instant::now() + HEARTBEAT_EVERY);
     loop {
-        let woken = timeout_at(silent_at, follower.woken()).await;
+        let woken = tokio::select! {
+            biased;
+            wake = follower.woken() => wake,
+            () = silence.as_mut() => Wake::Silence,
+        };
         let now = Instant::now();
-        let wake = woken.ok().filter(|_| now < silent_at).unwrap_or(Wake::Silence);
+        let wake = if now < silence.deadline() { woken } else { Wake::Silence };
         if wake == Wake::Silence {
             // Silence must not be that of a hub which is cut off.
             let fresh = Box::pin(follower.log().fresh_soon(now + LOOK_WITHIN));
             fresh.await.map_err(CallError::from)?;
-            silent_at = now + HEARTBEAT_EVERY;
+            silence.as_mut().reset(now + HEARTBEAT_EVERY);
         }
         if let Some(item) = Box::pin(follower.poll(wake, now + LOOK_WITHIN)).await? {
             return Ok(item);

@@ -3,9 +3,13 @@
 //! Nothing is queued for a reader. It takes what is new from the forum's journal whenever it can send. One that is further behind, or comes
 //! from another hub, reads the task log instead, and gets a reset where that is too far back.
 
-use std::{net::IpAddr, sync::Arc, time::Duration};
+use std::{net::IpAddr, pin::Pin, sync::Arc, time::Duration};
 
-use futures::{StreamExt, future::BoxFuture, stream};
+use futures::{
+    StreamExt,
+    future::{BoxFuture, OptionFuture},
+    stream,
+};
 use loop_atomjump::{Call, ForumWindow, Session, Viewer, viewer};
 use loop_hub_consensus::log::AgreedLog;
 use loop_hub_fleet::mesh::company::Seat;
@@ -20,7 +24,7 @@ use parking_lot::MutexGuard;
 use prost::Message as _;
 use tokio::{
     sync::watch,
-    time::{Instant, sleep_until},
+    time::{Instant, Sleep, sleep_until},
 };
 
 use super::follow::{Batch, Follower, HEARTBEAT_EVERY, REPLAYED_MAX, Wake, follow};
@@ -65,8 +69,8 @@ pub(super) struct ForumFollower {
 struct TypingThrottle {
     told: Option<Arc<SharedEvent>>,
     next_at: Instant,
-    /// A change has been held back.
-    is_waiting: bool,
+    /// While a change is held back, this timer says when to send it even without a message.
+    held_until: Option<Pin<Box<Sleep>>>,
 }
 
 impl TypingThrottle {
@@ -74,8 +78,12 @@ impl TypingThrottle {
     fn pass(&mut self, typing: Arc<SharedEvent>) -> Option<Arc<SharedEvent>> {
         let is_new =
             self.told.as_ref().map_or(typing.event.count != Some(0), |told| told.event != typing.event);
-        self.is_waiting = is_new && Instant::now() < self.next_at;
-        if !is_new || self.is_waiting {
+        if is_new && Instant::now() < self.next_at {
+            self.held_until.get_or_insert_with(|| Box::pin(sleep_until(self.next_at + TYPING_LINGER)));
+            return None;
+        }
+        self.held_until = None;
+        if !is_new {
             return None;
         }
         self.next_at = Instant::now() + TYPING_EVERY;
@@ -140,11 +148,12 @@ impl Follower for ForumFollower {
     }
 
     async fn woken(&mut self) -> Wake {
+        let typing_due = OptionFuture::from(self.typing.held_until.as_mut());
         let recounted = async { self.people.as_mut()?.changes.changed().await.ok() };
         tokio::select! {
             biased;
             () = self.place.changed() => Wake::Change,
-            () = sleep_until(self.typing.next_at + TYPING_LINGER), if self.typing.is_waiting => Wake::Change,
+            Some(()) = typing_due => Wake::Change,
             Some(()) = recounted => Wake::Recount,
         }
     }
@@ -188,7 +197,7 @@ impl ForumFollower {
             group_id: calls.log.group_id(),
             calls,
             place,
-            typing: TypingThrottle { told: None, next_at: now, is_waiting: false },
+            typing: TypingThrottle { told: None, next_at: now, held_until: None },
             status: None,
             rows_version,
             check_at: now + HEARTBEAT_EVERY,
