@@ -9,8 +9,10 @@
 #![doc(hidden)]
 
 pub mod advice;
+mod checklist;
 mod commands;
 mod config;
+mod entry_file;
 mod exchange;
 mod files;
 pub mod log_reader;

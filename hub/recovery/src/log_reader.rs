@@ -9,14 +9,15 @@ use std::{
 };
 
 use anyhow::{Context, Result, bail};
-use bytes::{Buf, Bytes};
 use loop_raft_store::{
     log_store::{Engine, LogError, LogStoreConfig, salvage},
-    raft_codec::decode_entry,
     raft_types::Entry,
 };
 
-use crate::advice::{OTHER_ENGINE, cause};
+use crate::{
+    advice::{OTHER_ENGINE, cause},
+    entry_file::{EntryFile, write_entry},
+};
 
 /// The first argument that makes `loop-hub` this process.
 pub const ARGUMENT: &str = "read-log-copy";
@@ -31,10 +32,11 @@ pub fn main(arguments: &[OsString]) -> ExitCode {
     let (mut out, mut written) = (BufWriter::new(io::stdout().lock()), Ok(()));
     let read = salvage::read_entries(&LogStoreConfig::new(dir, engine), &mut |entry| {
         if written.is_ok() {
-            written = out.write_all(&(entry.len() as u64).to_be_bytes()).and_then(|()| out.write_all(entry));
+            written = write_entry(&mut out, entry);
         }
     });
-    if written.and_then(|()| out.flush()).is_err() {
+    if let Err(error) = written.and_then(|()| out.flush()) {
+        eprintln!("\nits entries cannot be written to a temporary file: {error}");
         return ExitCode::from(FAILED);
     }
     let Err(error) = read else { return ExitCode::SUCCESS };
@@ -49,11 +51,27 @@ pub fn main(arguments: &[OsString]) -> ExitCode {
 
 /// The entries that the engine can read of the log in `dir`, and the damage for which a hub would refuse it. `copy` is a new folder.
 pub fn read(program: &Path, engine: Engine, dir: &Path, copy: &Path) -> Result<(Vec<Entry>, Option<String>)> {
-    if let Some(damage) = copy_folder(dir, copy)? {
-        return Ok((Vec::new(), Some(damage)));
+    let (entries, damage) = read_to_file(program, engine, dir, copy)?;
+    let all = entries.read_from(0).collect::<io::Result<_>>()?;
+    Ok((all, damage))
+}
+
+/// Does the same as [`read`], but leaves the entries on disk.
+pub(crate) fn read_to_file(
+    program: &Path,
+    engine: Engine,
+    dir: &Path,
+    copy: &Path,
+) -> Result<(EntryFile, Option<String>)> {
+    let damage = copy_folder(dir, copy)?;
+    let file =
+        tempfile::tempfile_in(copy).with_context(|| format!("cannot write into {}", copy.display()))?;
+    if damage.is_some() {
+        return Ok((EntryFile::open(file)?, damage));
     }
     let mut command = Command::new(program);
     command.arg(ARGUMENT).arg(format!("{engine:?}")).arg(copy).stdin(Stdio::null());
+    command.stdout(file.try_clone()?);
     let ended = command.output().context("cannot start the process that reads the log")?;
     let said =
         String::from_utf8_lossy(&ended.stderr).replace(&*copy.to_string_lossy(), &dir.to_string_lossy());
@@ -65,13 +83,7 @@ pub fn read(program: &Path, engine: Engine, dir: &Path, copy: &Path) -> Result<(
         Some(FAILED) => bail!("cannot read the log: {said}"),
         _ => Some(format!("the Raft log in {} is corrupt: its engine crashes on it", dir.display())),
     };
-    let mut bytes = Bytes::from(ended.stdout);
-    let next = || {
-        let length =
-            usize::try_from(bytes.try_get_u64().ok()?).ok().filter(|length| *length <= bytes.len())?;
-        decode_entry(bytes.split_to(length)).ok()
-    };
-    Ok((std::iter::from_fn(next).collect(), damage))
+    Ok((EntryFile::open(file)?, damage))
 }
 
 /// Copies a folder, which may be missing. Returns the damage if the disk cannot read one of its files.

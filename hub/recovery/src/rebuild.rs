@@ -27,7 +27,7 @@ use loop_raft_store::machine::{
 };
 use prost::Message;
 
-use crate::{losses::Losses, row_form::Form};
+use crate::{checklist::Checklist, losses::Losses, row_form::Form};
 
 /// The anchor that the state has for this hub.
 pub fn anchor_of(state: &HubState, hub: HubId) -> Option<&Peer> {
@@ -94,13 +94,6 @@ struct Held<'a> {
     has_subscriptions: bool,
 }
 
-/// A message with a fingerprint.
-struct Expected {
-    forum: ForumId,
-    fingerprint: Fingerprint,
-    is_found: bool,
-}
-
 /// A rebuild in progress. Sources are added with the best one first.
 pub struct Merge<'a> {
     state: &'a HubState,
@@ -108,7 +101,7 @@ pub struct Merge<'a> {
     /// `None`: the sources are only checked.
     out: Option<&'a Rebuild>,
     forums: BTreeMap<ForumId, Held<'a>>,
-    expected: BTreeMap<u32, Expected>,
+    expected: Checklist,
     unexpected: BTreeSet<u32>,
     /// Messages without a fingerprint that a source had with the text from before an edit.
     superseded: BTreeMap<u32, ForumId>,
@@ -122,16 +115,10 @@ pub struct Merge<'a> {
 
 impl<'a> Merge<'a> {
     pub fn new(state: &'a HubState, anchor: PeerId, out: Option<&'a Rebuild>) -> Self {
-        let (mut forums, mut expected) = (BTreeMap::new(), BTreeMap::new());
+        let mut forums = BTreeMap::new();
         let is_there = |forum: &&Forum| forum.replica(anchor).is_some_and(|copy| copy.joining().is_none());
         for forum in state.forums_of(anchor).filter(is_there) {
             let known = state.known_messages(forum.id);
-            for fingerprint in known.iter().flat_map(KnownMessages::messages) {
-                expected.insert(
-                    fingerprint.id,
-                    Expected { forum: forum.id, fingerprint: *fingerprint, is_found: false },
-                );
-            }
             let has = state.trimmed_through() == 0;
             forums.insert(
                 forum.id,
@@ -147,6 +134,8 @@ impl<'a> Merge<'a> {
                 },
             );
         }
+        let expected =
+            Checklist::new(forums.iter().filter_map(|(id, held)| Some((*id, held.known.as_ref()?))));
         let unfinished = state.blank_unfinished_rows().map(|row| (row.id, row)).collect();
         Self {
             state,
@@ -211,7 +200,7 @@ impl<'a> Merge<'a> {
     pub fn lacks_rows_of(&self, key: ForumKey) -> bool {
         let held = self.state.forum_by_key(key).and_then(|id| self.forums.get(&id));
         held.is_some_and(|held| {
-            let is_missing = |one: &Fingerprint| self.expected.get(&one.id).is_some_and(|one| !one.is_found);
+            let is_missing = |one: &Fingerprint| self.expected.get(one.id).is_some_and(|one| !one.is_found);
             held.is_uncertain()
                 || self.superseded.values().any(|forum| *forum == held.forum.id)
                 || held.known.iter().flat_map(KnownMessages::messages).any(is_missing)
@@ -318,7 +307,7 @@ impl<'a> Merge<'a> {
     }
 
     fn plain_message(&mut self, source: &Source, row: v1::MessageStored) -> Option<v1::MessageStored> {
-        let forum = if self.expected.contains_key(&row.id) {
+        let forum = if self.expected.get(row.id).is_some() {
             self.find(&row)?
         } else {
             let held = self.forums.get(source.forums.get(&row.forum_id)?)?;
@@ -351,10 +340,14 @@ impl<'a> Merge<'a> {
 
     /// The forum of a message that was missing, if this row has its fingerprint.
     fn find(&mut self, row: &v1::MessageStored) -> Option<ForumId> {
-        let expected = self.expected.get_mut(&row.id).filter(|one| row.active && !one.is_found)?;
-        let known = self.forums.get(&expected.forum)?.known.as_ref()?;
-        expected.is_found = known.verify(row, Some(&expected.fingerprint)) == Verification::Verified;
-        expected.is_found.then_some(expected.forum)
+        let expected = self.expected.get(row.id).filter(|one| row.active && !one.is_found)?;
+        let forum = expected.forum;
+        let known = self.forums.get(&forum)?.known.as_ref()?;
+        if known.verify(row, Some(&expected.fingerprint)) != Verification::Verified {
+            return None;
+        }
+        self.expected.tick(row.id);
+        Some(forum)
     }
 
     /// Adds the records above `after` that the log still has. Facts are whole rows, so those that a source had already do no harm.
@@ -372,9 +365,9 @@ impl<'a> Merge<'a> {
         let serves = |forum: &Forum| forum.is_served_by(self.anchor) && forum.gap.is_none();
         let mut outcome =
             Outcome { unexpected: self.unexpected.len(), guessed: self.guessed, ..Outcome::default() };
-        for (id, expected) in self.expected.iter().filter(|(_, expected)| !expected.is_found) {
+        for expected in self.expected.missing() {
             if serves(self.forums[&expected.forum].forum) {
-                outcome.missing.entry(expected.forum).or_default().push(*id);
+                outcome.missing.entry(expected.forum).or_default().push(expected.fingerprint.id);
             }
         }
         for (id, forum) in self.superseded.iter().filter(|(_, forum)| serves(self.forums[*forum].forum)) {

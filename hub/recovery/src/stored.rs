@@ -23,12 +23,13 @@ use loop_raft_store::{
     log_store::{self, LogStoreConfig, Sink, disk::RealDir, salvage},
     machine::{self, Bounds, HubState},
     raft_codec::{hub_node_from_proto, log_id_from_proto, vote_from_proto},
-    raft_types::{Entry, Membership, SnapshotMeta, StoredMembership},
+    raft_types::{Membership, SnapshotMeta, StoredMembership},
 };
 use openraft::{EntryPayload, storage::RaftLogStorage};
 
 use crate::{
     advice::cause,
+    entry_file::EntryFile,
     log_reader::{self, copy_folder},
     outside::Outside,
     plan::Log,
@@ -66,6 +67,8 @@ impl Stored {
             later_images: Vec::new(),
             damage: Vec::new(),
         };
+        // The log comes first, so that its reader has ended before the state takes memory.
+        let (entries, damage) = read_log(config, program, scratch)?;
         match read_snapshot(config, scratch)? {
             Ok(snapshot) if snapshot.applied_index() == 0 => {}
             Ok(snapshot) => {
@@ -75,22 +78,10 @@ impl Stored {
             }
             Err(damage) => stored.damage.push(damage),
         }
-        let (read, damage) = log_reader::read(program, config.log_engine, &log, &scratch.join(LOG_FOLDER))?;
-        let mut entries: BTreeMap<u64, Entry> =
-            read.into_iter().map(|entry| (entry.log_id.index(), entry)).collect();
-        if damage.is_some() {
-            salvage::scan_entries(&log, &mut |found| {
-                // A write that was never acknowledged is repeated in a later term.
-                if entries.get(&found.log_id.index()).is_none_or(|known| known.log_id < found.log_id) {
-                    entries.insert(found.log_id.index(), found);
-                }
-            })
-            .with_context(|| format!("cannot read {}", log.display()))?;
-        }
         stored.damage.extend(damage);
-        let (indexes, end) = (Vec::from_iter(entries.keys().copied()), salvage::acknowledged_end(&log));
-        stored.log = Log::judge(stored.next_index, &indexes, end);
-        stored.replay(entries, end.unwrap_or(0), config.known_level)?;
+        let end = salvage::acknowledged_end(&log);
+        stored.log = Log::judge(stored.next_index, &entries.indexes(), end);
+        stored.replay(&entries, end.unwrap_or(0), config.known_level)?;
         let snapshots = config.data_dir.join(SNAPSHOT_FOLDER);
         stored.damage.extend(match stored.log {
             Log::Broken if stored.damage.is_empty() => {
@@ -106,14 +97,11 @@ impl Stored {
     }
 
     /// Stops applying at the first entry that is missing: later ones name forums and users by ids that it may have given out.
-    fn replay(
-        &mut self,
-        mut entries: BTreeMap<u64, Entry>,
-        acknowledged_end: u64,
-        known_level: u32,
-    ) -> Result<()> {
+    fn replay(&mut self, entries: &EntryFile, acknowledged_end: u64, known_level: u32) -> Result<()> {
         let mut is_unbroken = true;
-        for (index, entry) in entries.split_off(&self.next_index) {
+        for entry in entries.read_from(self.next_index) {
+            let entry = entry?;
+            let index = entry.log_id.index();
             is_unbroken &= index == self.next_index;
             self.next_index = index + 1;
             match entry.payload {
@@ -154,6 +142,24 @@ impl Stored {
         }
         self.identity = agreed.or(noted.ok().flatten()).unwrap_or(self.identity);
     }
+}
+
+/// Returns the entries that can be found in the log, and its damage.
+fn read_log(config: &ConsensusConfig, program: &Path, scratch: &Path) -> Result<(EntryFile, Option<String>)> {
+    let log = config.data_dir.join(LOG_FOLDER);
+    let copy = scratch.join(LOG_FOLDER);
+    let (mut entries, damage) = log_reader::read_to_file(program, config.log_engine, &log, &copy)?;
+    if damage.is_some() {
+        let mut added = Ok(());
+        let scanned = salvage::scan_entries(&log, &mut |found| {
+            if added.is_ok() {
+                added = entries.add(&found);
+            }
+        });
+        scanned.with_context(|| format!("cannot read {}", log.display()))?;
+        added.with_context(|| format!("cannot write into {}", copy.display()))?;
+    }
+    Ok((entries, damage))
 }
 
 /// The snapshot's state, or its damage. Without a snapshot it is that of a new group. This also works beside a running hub.

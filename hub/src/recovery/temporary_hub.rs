@@ -58,6 +58,7 @@ async fn new_server(
         group_secret: Some(secret()),
         log_engine: Some(LogEngineKind::Segment),
         retained_records: Some(like.retained_records),
+        memory_mib: Some(like.memory.bytes() >> 20),
         min_free_mib: Some(0),
         ..Options::default()
     })?;

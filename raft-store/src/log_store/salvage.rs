@@ -16,6 +16,8 @@ use crate::{raft_codec::decode_entry, raft_types::Entry};
 /// What a disk loses at once.
 const BLOCK_BYTES: usize = 4096;
 const READ_BYTES: usize = 1 << 20;
+/// A file is searched in steps of this size. No entry is larger, because it has to fit into a message between hubs.
+const SCAN_BYTES: usize = 16 << 20;
 /// The protobuf tag of an entry's id, with which every encoded entry begins.
 const ENTRY_TAG: u8 = 0x0a;
 
@@ -49,10 +51,16 @@ pub fn scan_entries(dir: &Path, visit: &mut dyn FnMut(Entry)) -> io::Result<()> 
             scan_entries(&item.path(), visit)?;
             continue;
         }
-        let bytes = read_around_bad_blocks(&item.path())?;
         let is_segment = item.file_name().to_str().is_some_and(segment::is_segment_name);
         let entry_at = if is_segment { segment_entry } else { framed_entry };
-        (0..bytes.len()).filter_map(|at| entry_at(&bytes[at..])).for_each(&mut *visit);
+        let file = fs::File::open(item.path())?;
+        let length = file.metadata()?.len();
+        for start in (0..length).step_by(SCAN_BYTES) {
+            // An entry that begins in this step may end in the next one.
+            let end = length.min(start + 2 * SCAN_BYTES as u64);
+            let bytes = read_around_bad_blocks(&file, start, end)?;
+            (0..bytes.len().min(SCAN_BYTES)).filter_map(|at| entry_at(&bytes[at..])).for_each(&mut *visit);
+        }
     }
     Ok(())
 }
@@ -69,17 +77,42 @@ fn framed_entry(bytes: &[u8]) -> Option<Entry> {
     (entry_crc(entry.log_id.index(), encoded) == u32::from_be_bytes(*crc)).then_some(entry)
 }
 
-/// The file without the zeros at its end, which a segment has reserved. Blocks that the disk cannot read are zeros.
-fn read_around_bad_blocks(path: &Path) -> io::Result<Vec<u8>> {
-    let file = fs::File::open(path)?;
-    let mut bytes = vec![0; usize::try_from(file.metadata()?.len()).map_err(io::Error::other)?];
+/// Reads a part of a file without the zeros at its end, which a segment has reserved. Blocks that the disk cannot read are zeros.
+fn read_around_bad_blocks(file: &fs::File, start: u64, end: u64) -> io::Result<Vec<u8>> {
+    let mut bytes = vec![0; usize::try_from(end - start).map_err(io::Error::other)?];
     let mut used = 0;
     for (block, at) in bytes.chunks_mut(BLOCK_BYTES).zip((0..).step_by(BLOCK_BYTES)) {
-        if file.read_exact_at(block, at as u64).is_ok() && *block != [0; BLOCK_BYTES] {
+        if file.read_exact_at(block, start + at as u64).is_ok() && *block != [0; BLOCK_BYTES] {
             // An entry may end with zeros.
             used = at + 2 * BLOCK_BYTES;
         }
     }
     bytes.truncate(used);
     Ok(bytes)
+}
+
+#[cfg(test)]
+mod tests {
+    use loop_proto::v1;
+    use prost::Message;
+
+    use super::*;
+
+    #[test]
+    fn entries_are_found_once_wherever_a_step_of_the_search_ends() {
+        let dir = tempfile::tempdir().unwrap();
+        let file = fs::File::create(dir.path().join("db")).unwrap();
+        for (index, offset) in [(1, 0), (2, SCAN_BYTES - 10), (3, SCAN_BYTES + 100)] {
+            let log_id = Some(v1::LogId { term: 1, node_id: 1, index });
+            let entry = v1::RaftEntry { log_id, payload: Some(v1::raft_entry::Payload::Command("x".into())) };
+            let encoded = entry.encode_to_vec();
+            let header = [u32::try_from(encoded.len()).unwrap(), entry_crc(index, &encoded)];
+            let item = [header.map(u32::to_be_bytes).concat(), encoded].concat();
+            file.write_all_at(&item, offset as u64).unwrap();
+        }
+
+        let mut found = Vec::new();
+        scan_entries(dir.path(), &mut |entry| found.push(entry.log_id.index())).unwrap();
+        assert_eq!(found, [1, 2, 3]);
+    }
 }

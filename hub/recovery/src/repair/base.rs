@@ -11,7 +11,7 @@ use loop_net::io::Io;
 use loop_peer::backend::embedded::Salvage;
 use loop_proto::{hub_folder::ANCHOR_FOLDER, ids::PeerId, sites::Scope, v1, words::counted};
 use loop_raft_store::machine::{
-    HubState, PeerState, level,
+    Bounds, HubState, PeerState, level,
     sites::{Kind, Value},
 };
 
@@ -81,9 +81,10 @@ impl<'a> Sources<'a> {
         later
     }
 
-    pub fn base(&self, plan: Plan, stored: &Stored, report: &mut Report) -> Result<Base<'a>> {
-        let state = &stored.state;
-        let anchor = anchor_of(state, self.config.hub.hub_id).map(|anchor| anchor.id);
+    /// Takes the state out of `stored`, so that only one is in memory at a time.
+    pub fn base(&self, plan: Plan, stored: &mut Stored, report: &mut Report) -> Result<Base<'a>> {
+        let state = std::mem::replace(&mut stored.state, HubState::new(Bounds::STANDARD));
+        let anchor = anchor_of(&state, self.config.hub.hub_id).map(|anchor| anchor.id);
         // A hub whose log was lost altogether has founded a new group by now.
         let own_group = Some(stored.identity.group).filter(|_| anchor.is_some() || !state.is_founded());
         let mut groups = own_group
@@ -98,8 +99,10 @@ impl<'a> Sources<'a> {
 
         let (mut base, saved, since_ms) = match anchor.filter(|_| plan != Plan::Restore) {
             Some(anchor) => {
+                let saved = Moment::of(&state);
+                let since_ms = state.now().0;
                 let own = Base {
-                    state: state.clone(),
+                    state,
                     anchor,
                     group,
                     later: Vec::new(),
@@ -107,9 +110,10 @@ impl<'a> Sources<'a> {
                     must_skip_records: false,
                     lost_end: None,
                 };
-                (own, Moment::of(state), Some(state.now().0))
+                (own, saved, Some(since_ms))
             }
             None => {
+                drop(state);
                 let saved = self
                     .backup
                     .map(|backup| Moment { record: backup.forums_record, at_ms: backup.begun_at_ms });

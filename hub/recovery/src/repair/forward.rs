@@ -21,12 +21,13 @@ use loop_proto::{
     v1::{self, command::Body, fact::Kind as Row},
 };
 use loop_raft_store::machine::{
-    Access, Fingerprint, Forum, HubState, KnownMessages, level,
+    Access, Forum, HubState, KnownMessages, level,
     sites::{Entry, Kind, Value},
 };
 
 use super::{absence::Absence, sites};
 use crate::{
+    checklist::Checklist,
     commands::{apply, remove_entry, remove_messages, set_password, store_entry},
     rebuild::key_of,
     report::Report,
@@ -373,11 +374,10 @@ impl Forward<'_> {
     fn messages(&mut self, database: &Salvage, ids: &BTreeMap<u32, ForumId>, seen: &mut Seen) -> Result<()> {
         let known: BTreeMap<ForumId, KnownMessages> =
             ids.values().filter_map(|forum| Some((*forum, self.state.known_messages(*forum)?))).collect();
-        let of_forum = |(forum, known): (&ForumId, &KnownMessages)| {
-            known.messages().map(|message| (message.id, (*forum, *message))).collect::<Vec<_>>()
-        };
-        let mut unseen: BTreeMap<u32, (ForumId, Fingerprint)> =
-            known.iter().flat_map(of_forum).filter(|(id, _)| !seen.ids.contains(id)).collect();
+        let mut checklist = Checklist::new(known.iter().map(|(forum, known)| (*forum, known)));
+        for id in &seen.ids {
+            checklist.tick(*id);
+        }
         let (mut batch, mut bytes) = (BTreeMap::<ForumId, Vec<_>>::new(), 0);
         database.each_row(|row| {
             let Row::MessageStored(mut row) = row else { return Ok(()) };
@@ -393,14 +393,15 @@ impl Forward<'_> {
                 .unwrap_or_default();
             let has_known_form = !is_encrypted(&row) || expected.covers(&row);
             if !self.decrypt(database, &mut row) && is_shown(&row) {
-                unseen.remove(&row.id);
+                checklist.tick(row.id);
                 seen.unreadable.insert(row.id, (forum, row));
                 return Ok(());
             }
             let now = known.get(&forum).map(|known| (forum, known.fingerprint(&row)));
-            let is_unchanged = has_known_form && now.is_some() && unseen.get(&row.id) == now.as_ref();
+            let before = checklist.get(row.id).map(|message| (message.forum, message.fingerprint));
+            let is_unchanged = has_known_form && now.is_some() && before == now;
             if is_unchanged || is_shown(&row) {
-                unseen.remove(&row.id);
+                checklist.tick(row.id);
             }
             if is_unchanged || !is_shown(&row) || !self.admit(forum, &row) {
                 return Ok(());
@@ -419,8 +420,8 @@ impl Forward<'_> {
         batch.into_iter().try_for_each(|(forum, rows)| self.store_messages(forum, rows))?;
         // What a damaged database lacks may only be unreadable.
         let mut deleted: BTreeMap<ForumId, Vec<u32>> = BTreeMap::new();
-        for (id, (forum, _)) in unseen.into_iter().filter(|_| database.damage.is_none()) {
-            deleted.entry(forum).or_default().push(id);
+        for message in checklist.missing().filter(|_| database.damage.is_none()) {
+            deleted.entry(message.forum).or_default().push(message.fingerprint.id);
         }
         deleted.into_iter().try_for_each(|(forum, ids)| {
             remove_messages(self.state, forum, &ids).map(|()| self.state.skip_records(0))

@@ -149,7 +149,7 @@ fn prepare(
             &request.peers,
         )?,
     };
-    let mut base = sources.base(plan, &stored, &mut report)?;
+    let mut base = sources.base(plan, &mut stored, &mut report)?;
     rebuild_anchor(&sources, &mut base, request, &work.new.join(ANCHOR_FOLDER), &mut report)?;
     open_forums(&mut base, &request.open, &mut report)?;
     let kept_index = if plan == Plan::Keep { stored.next_index } else { 0 };
