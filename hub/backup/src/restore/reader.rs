@@ -6,6 +6,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     fs::File,
     io,
+    marker::PhantomData,
     path::{Path, PathBuf},
 };
 
@@ -20,6 +21,7 @@ use loop_proto::{
     sites::Scope,
     v1::{self, fact::Kind as Row, import_part::Kind as Part, site_entry::Value},
 };
+use prost::Message;
 
 use super::later::{ForumAccess, Side};
 use crate::{
@@ -30,6 +32,19 @@ use crate::{
 
 /// The address of a private message that nobody receives.
 const NOBODY: &str = "0.0.0.0";
+
+/// A value in its protobuf form, in which a user or a session takes a fraction of the memory.
+struct Encoded<T>(Box<[u8]>, PhantomData<T>);
+
+impl<T: Message + Default> Encoded<T> {
+    fn new(value: &T) -> Self {
+        Self(value.encode_to_vec().into(), PhantomData)
+    }
+
+    fn decode(&self) -> T {
+        T::decode(&*self.0).expect("these bytes were encoded from the same type")
+    }
+}
 
 /// What the first reading has found of a forum.
 struct Forum {
@@ -54,7 +69,7 @@ pub struct BackupReader {
     /// What it lacks, or has and no hub can take.
     pub lacks: Vec<String>,
     /// Accounts first, and then sites, sessions and tombstones.
-    people: Vec<Part>,
+    people: Vec<Encoded<v1::ImportPart>>,
     owners: BTreeMap<Bytes, u32>,
     passwords: BTreeMap<Bytes, String>,
     /// By scope, and the site of each forum that is in one.
@@ -63,7 +78,7 @@ pub struct BackupReader {
     desks: BTreeSet<Bytes>,
     /// Of all forums, also of those with nothing in them.
     access: BTreeMap<Bytes, ForumAccess>,
-    users: BTreeMap<u32, v1::UserStored>,
+    users: BTreeMap<u32, Encoded<v1::UserStored>>,
     /// Their ids need a place too, or an earlier backup could bring them back under others.
     erased_users: Vec<u32>,
     forums: BTreeMap<u32, Forum>,
@@ -140,9 +155,13 @@ impl BackupReader {
                 _ => continue,
             };
             users.into_iter().for_each(|user| self.add_user(user));
-            self.people.push(part);
+            self.people.push(Encoded::new(&v1::ImportPart { kind: Some(part) }));
         }
         Ok(())
+    }
+
+    fn people(&self) -> impl Iterator<Item = Part> {
+        self.people.iter().filter_map(|part| part.decode().kind)
     }
 
     fn note_confinement(&mut self, entry: &v1::SiteEntry) {
@@ -157,7 +176,9 @@ impl BackupReader {
     /// Peers need a row of each user, also of one who has written nowhere.
     fn add_user(&mut self, id: u32) {
         if id != 0 {
-            self.users.entry(id).or_insert_with(|| v1::UserStored { id, alerts: true, ..Default::default() });
+            self.users
+                .entry(id)
+                .or_insert_with(|| Encoded::new(&v1::UserStored { id, alerts: true, ..Default::default() }));
         }
     }
 
@@ -172,7 +193,7 @@ impl BackupReader {
             match row? {
                 Row::ForumStored(row) => own = Some(import::forum(row)),
                 Row::SubscriptionStored(row) => subscriptions.push(row),
-                Row::UserStored(row) if row.id != 0 => drop(self.users.insert(row.id, row)),
+                Row::UserStored(row) if row.id != 0 => drop(self.users.insert(row.id, Encoded::new(&row))),
                 Row::MessageStored(row) if import::is_shown(&row) => {
                     self.add_user(row.author_id.unwrap_or(0));
                     recipients.extend(row.whisper_to_id);
@@ -255,7 +276,7 @@ impl BackupReader {
             made_at_ms: self.made_at_ms,
             ..Side::default()
         };
-        for part in self.people.iter().cloned() {
+        for part in self.people() {
             match part {
                 Part::Account(account) => _ = side.accounts.insert(account.email, account.user_id),
                 Part::Sites(sites) => side.entries.extend(sites.entries),
@@ -273,7 +294,7 @@ impl BackupReader {
         let has = |sites: &v1::SiteEntries| {
             sites.entries.iter().filter_map(|entry| entry.value.as_ref()).any(&is_wanted)
         };
-        self.people.iter().any(|part| matches!(part, Part::Sites(sites) if has(sites)))
+        self.people().any(|part| matches!(&part, Part::Sites(sites) if has(sites)))
     }
 
     /// Whether it has a support desk, or says of anything that it is confined, or that it is not.
@@ -283,11 +304,10 @@ impl BackupReader {
 
     /// All pieces after the head, in the order in which hubs take them. Returns how many messages are too long for that.
     pub fn read(&self, emit: Emit<'_>) -> io::Result<u64> {
-        let users = self.users.values().map(|user| Ok(Row::UserStored(import::user(user.clone()))));
+        let users = self.users.values().map(|user| Ok(Row::UserStored(import::user(user.decode()))));
         emit_rows(&Bytes::new(), users, emit)?;
-        let (accounts, others): (Vec<_>, Vec<_>) =
-            self.people.iter().partition(|part| matches!(part, Part::Account(_)));
-        accounts.into_iter().try_for_each(|account| emit(account.clone()))?;
+        let is_account = |part: &Part| matches!(part, Part::Account(_));
+        self.people().filter(is_account).try_for_each(&mut *emit)?;
         let mut too_long = 0;
         for Forum { file, key, row, subscriptions, .. } in self.forums.values() {
             emit(Part::Forum(v1::ImportForum { key: key.clone(), row: Some(row.clone()) }))?;
@@ -305,7 +325,7 @@ impl BackupReader {
             emit_rows(key, messages, emit)?;
             self.owners.get(key).map_or(Ok(()), |owner| emit(Part::Owner(*owner)))?;
         }
-        others.into_iter().try_for_each(|part| emit(part.clone()))?;
+        self.people().filter(|part| !is_account(part)).try_for_each(emit)?;
         Ok(too_long)
     }
 
