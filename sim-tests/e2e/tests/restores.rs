@@ -333,6 +333,25 @@ async fn early_visitors_cost_no_history_and_gain_none() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_import_in_batches_gives_each_forum_its_own_messages_and_skips_one_in_use() -> Result<()> {
+    let hub = Installation::standalone().await?;
+    let folder = tempfile::tempdir()?;
+    let file = folder.path().join("old.loop");
+    write_import(&file, &[1; 130])?;
+    let ann = Person::new(&hub.url, "Ann", 1)?;
+    ann.post("ajps_40", "written here").await?;
+
+    let report = hub.done(&format!("import {}", file.display())).await?;
+    for (total, expected) in [("forums", 129), ("messages", 129), ("forums_left_out", 1)] {
+        assert_eq!(report["imported"][total], expected, "{total}");
+    }
+    assert_eq!(seen(&ann, "ajps_40", ["written here", "about w"]).await?, [1, 0]);
+    assert_eq!(seen(&ann, "ajps_41", ["about w41,", "about w"]).await?, [1, 1]);
+    assert_eq!(seen(&ann, "ajps_129", ["about w129,", "about w"]).await?, [1, 1]);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_forum_without_fingerprints_gets_only_what_it_lacks() -> Result<()> {
     let (old, folder) = (Installation::standalone().await?, tempfile::tempdir()?);
     let file = folder.path().join("old.loop");

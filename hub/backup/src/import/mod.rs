@@ -4,23 +4,26 @@
 //! in which there are messages already would be taken for another one's.
 
 pub mod batch;
+mod importer;
+mod place;
 pub mod report;
+pub mod state;
 
 use std::{
-    fs::{self, File},
+    fs::File,
     io::{self, BufReader},
-    path::{Path, PathBuf},
+    path::Path,
     time::Duration,
 };
 
 use bytes::Bytes;
 use loop_admin::{Admin, AdminError};
-use loop_net::private_file;
 use loop_proto::{import_file::ImportReader, v1};
 use sha2::{Digest, Sha256};
 use tokio::time::{Instant, sleep};
 
-use self::report::ImportReport;
+pub use self::report::REMARKS_MAX;
+use self::{importer::Importer, place::Place, report::ImportReport};
 use crate::{folder, progress::Progress};
 
 /// How long a piece is tried that the hubs cannot take now, and how often.
@@ -28,8 +31,8 @@ const TRIED_FOR: Duration = Duration::from_secs(600);
 const TRIED_EVERY: Duration = Duration::from_millis(500);
 /// How long a group may take until it has its id and a peer is connected, if one has ever joined.
 const SERVES_WITHIN: Duration = Duration::from_secs(20);
-/// Most remarks on what was left out that are shown, and most forums.
-pub const REMARKS_MAX: usize = 1000;
+/// A file with fewer pieces takes only seconds without batches, and its forums then get their ids in its order.
+const BATCHED_PARTS_MIN: u64 = 256;
 
 /// Hands over what the hubs do not have yet.
 pub async fn import(admin: &Admin, file: &Path, progress: Progress) -> Result<ImportReport, AdminError> {
@@ -43,28 +46,25 @@ pub async fn import(admin: &Admin, file: &Path, progress: Progress) -> Result<Im
             file.display()
         ))
     })?;
-    let mut place = known.in_group(group(admin).await?);
+    let place = known.in_group(group(admin).await?);
     if place.parts >= parts {
         return Ok(ImportReport::was_taken(place.path));
     }
     let done = progress("importing", parts);
     let mut reader = open(file).map_err(unreadable)?;
-    let mut report = ImportReport::default();
-    let mut at = 0;
-    while let Some(part) = reader.next_part().map_err(unreadable)? {
-        if at >= place.parts {
-            let reply = hand_over(admin, part, place.state.clone(), at > 0).await?;
-            place = Place { parts: at + 1, state: reply.state, ..place };
-            place.save().map_err(|error| {
-                AdminError::Usage(format!("cannot write {}: {error}", place.path.display()))
-            })?;
-            report.add(reply.totals.unwrap_or_default(), reply.left_out, REMARKS_MAX);
-            report.add_forum(reply.forum, REMARKS_MAX);
-        }
-        at += 1;
-        done.add(1);
+    for _ in 0..place.parts {
+        reader.next_part().map_err(unreadable)?;
     }
-    Ok(report)
+    done.add(place.parts);
+    let pieces = std::iter::from_fn(|| reader.next_part().map_err(unreadable).transpose());
+
+    let send = |part, state: Bytes| {
+        let has_begun = !state.is_empty();
+        hand_over(admin, part, state, has_begun)
+    };
+    let importer =
+        Importer { send, place, uses_batches: parts >= BATCHED_PARTS_MIN, report: ImportReport::default() };
+    importer.run(pieces, done).await
 }
 
 /// Which group this is: how far a file was handed over to another one says nothing here. An error if nobody could keep what is in
@@ -140,58 +140,10 @@ fn look_through(file: &Path) -> io::Result<([u8; 32], u64)> {
     Ok((sha.finalize().into(), parts))
 }
 
-/// How far a file was handed over, kept beside it.
-#[derive(Debug, PartialEq, Eq)]
-struct Place {
-    path: PathBuf,
-    /// That of the file's pieces: another file of the same name begins anew.
-    sha256: [u8; 32],
-    /// So does the same file in another group.
-    group: u64,
-    /// So many were taken.
-    parts: u64,
-    /// What the next one is sent with.
-    state: Bytes,
-}
-
-impl Place {
-    /// From the beginning only if nothing was taken yet: forums that are half there would be taken for somebody else's.
-    fn load(file: &Path, sha256: [u8; 32]) -> io::Result<Self> {
-        let path = beside(file, ".progress");
-        let begin = Self { path, sha256, group: 0, parts: 0, state: Bytes::new() };
-        let kept = match fs::read(&begin.path) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(begin),
-            kept => kept?,
-        };
-        let (of, rest) = kept.split_first_chunk::<32>().ok_or(io::ErrorKind::UnexpectedEof)?;
-        let (group, rest) = rest.split_first_chunk::<8>().ok_or(io::ErrorKind::UnexpectedEof)?;
-        let (parts, state) = rest.split_first_chunk::<8>().ok_or(io::ErrorKind::UnexpectedEof)?;
-        if *of != sha256 {
-            return Ok(begin);
-        }
-        let (group, parts) = (u64::from_be_bytes(*group), u64::from_be_bytes(*parts));
-        Ok(Self { group, parts, state: Bytes::copy_from_slice(state), ..begin })
-    }
-
-    /// What another group has taken says nothing of this one.
-    fn in_group(self, group: u64) -> Self {
-        if self.group == group { self } else { Self { group, parts: 0, state: Bytes::new(), ..self } }
-    }
-
-    fn save(&self) -> io::Result<()> {
-        let numbers = [self.group, self.parts].map(u64::to_be_bytes).concat();
-        private_file::replace(&self.path, &[&self.sha256[..], &numbers, &self.state].concat())
-    }
-}
-
-fn beside(file: &Path, ending: &str) -> PathBuf {
-    let mut name = file.as_os_str().to_owned();
-    name.push(ending);
-    name.into()
-}
-
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use loop_proto::import_file::ImportWriter;
 
     use super::*;
@@ -212,9 +164,11 @@ mod tests {
         write(&file, 1..4);
         let (sha256, parts) = look_through(&file).unwrap();
         assert_eq!(parts, 3);
-        let begun = Place::load(&file, sha256).unwrap().in_group(7);
-        assert_eq!((begun.parts, &begun.state[..]), (0, &[][..]));
-        let place = Place { parts: 2, state: Bytes::from_static(b"state"), ..begun };
+        let mut place = Place::load(&file, sha256).unwrap().in_group(7);
+        assert_eq!((place.parts, &place.state[..]), (0, &[][..]));
+        place.parts = 2;
+        place.opened = vec![178, 0];
+        place.state = Bytes::from_static(b"state");
         place.save().unwrap();
         assert_eq!(Place::load(&file, sha256).unwrap().in_group(7), place);
         assert_eq!(place.in_group(8).parts, 0, "another group has nothing of it");
@@ -253,7 +207,7 @@ mod tests {
         let file = folder.path().join("moving.loop");
         write(&file, 1..4);
         let admin = Admin::new(&["127.0.0.1:1".to_owned()], Duration::from_secs(1)).unwrap();
-        let progress = beside(&file, ".progress");
+        let progress = folder.path().join("moving.loop.progress");
         let is_refused = async || {
             let refused = import(&admin, &file, crate::log_progress).await.unwrap_err();
             assert_eq!(refused.exit_code(), 2, "{refused}");

@@ -5,6 +5,9 @@ use std::path::PathBuf;
 use loop_proto::v1;
 use serde::Serialize;
 
+/// Most remarks on what was left out that are shown, and most forums.
+pub const REMARKS_MAX: usize = 1000;
+
 /// What `hubctl import` shows.
 #[derive(Debug, Default, Serialize)]
 pub struct ImportReport {

@@ -17,7 +17,11 @@ use tokio::{sync::mpsc, task::JoinSet};
 
 use super::{files::FileRestore, reader::BackupReader};
 use crate::{
-    import::{REMARKS_MAX, hand_over, report::ImportReport},
+    import::{
+        REMARKS_MAX, hand_over,
+        report::ImportReport,
+        state::{State, add_difference},
+    },
     progress::Progress,
 };
 
@@ -30,25 +34,6 @@ const LINKS: &str = "links in mails that were sent before may be refused: they n
                      server that no visitor has reached before the restore";
 const LOUD: &str =
     "hubs of an earlier release know no drills: whatever is written here is mailed, and sent to webhooks";
-
-/// The hubs' state of the import. Changes are appended to its bytes, which protobuf merges, so fields of newer hubs survive.
-#[derive(Clone, Default)]
-struct State {
-    bytes: Bytes,
-    read: v1::ImportState,
-}
-
-impl State {
-    fn of(bytes: Bytes) -> Result<Self, AdminError> {
-        let read = v1::ImportState::decode(bytes.clone())
-            .map_err(|error| AdminError::Unfinished(format!("a hub's answer cannot be read: {error}")))?;
-        Ok(Self { bytes, read })
-    }
-
-    fn with(&self, change: &v1::ImportState) -> Result<Self, AdminError> {
-        Self::of([&self.bytes[..], &change.encode_to_vec()].concat().into())
-    }
-}
 
 /// A piece that the hubs have taken.
 struct Taken {
@@ -298,12 +283,9 @@ impl<'a> Sender<'a> {
 
     /// Adds what one piece has done to the totals. Returns how many messages that are.
     fn count(&mut self, sent: &State, reply: &v1::ImportReply) -> u64 {
-        let (before, after) = (sent.read.totals.unwrap_or_default(), reply.totals.unwrap_or_default());
-        macro_rules! add {
-            ($($count:ident)+) => { $(self.totals.$count += after.$count.saturating_sub(before.$count);)+ };
-        }
-        add!(forums messages users accounts sessions forums_left_out accounts_left_out messages_left_out);
-        add!(sites conversations);
+        let before = sent.totals();
+        let after = reply.totals.unwrap_or_default();
+        add_difference(&mut self.totals, &before, &after);
         self.report.notes.extend(reply.notes.iter().cloned());
         self.report.add(self.totals, reply.left_out.clone(), REMARKS_MAX);
         after.messages.saturating_sub(before.messages)

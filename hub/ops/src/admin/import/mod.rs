@@ -112,6 +112,10 @@ pub(super) async fn import(cx: &AdminContext, asked: v1::ImportRequest) -> Resul
 
 async fn let_peers_catch_up(cx: &AdminContext) {
     let has_backlog = |state: &HubState| {
+        // This spares each of many small forums a walk through the records of those before it.
+        if state.counts().records_bytes <= BACKLOG_BYTES_MAX as u64 {
+            return false;
+        }
         let mut bytes = 0;
         state.records_after(state.durable_watermark()).any(|record| {
             bytes += record.encoded.len();
