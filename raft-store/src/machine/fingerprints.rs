@@ -16,7 +16,7 @@ use loop_proto::{
     shown,
     v1::{self, fact::Kind},
 };
-use sha2::{Digest, Sha256};
+use ring::digest::{SHA256, digest};
 
 /// Most of one forum's newest messages; above it so many become older ones at once. Before the feature level from which on these are known,
 /// they go.
@@ -28,6 +28,8 @@ pub const ALL_MAX: usize = 4 << 20;
 /// Rows may be dated this much ahead of the log's time, seconds: old ones come from other servers, with clocks of their own. Hubs take no page
 /// of rows with a later one. Part of the format: the same for every hub.
 pub const AHEAD_S: u64 = 86_400;
+/// Room for what is hashed of a usual message beside its text and markup.
+const FIELDS_BYTES: usize = 192;
 
 /// What fingerprints are made with.
 pub(super) type Key = [u8; 16];
@@ -48,11 +50,14 @@ pub struct Fingerprint {
 
 impl Fingerprint {
     fn of(key: &Key, message: &v1::MessageStored) -> Self {
-        let mut sha256 = Sha256::new();
-        sha256.update(key);
-        shown::put(message, |part| sha256.update(part));
-        let [a, b, c, d, ..]: [u8; 32] = sha256.finalize().into();
-        Self { at_s: seconds(message), id: message.id, hash: u32::from_le_bytes([a, b, c, d]) }
+        let mut bytes = Vec::with_capacity(FIELDS_BYTES + message.text.len() + message.html.len());
+        bytes.extend_from_slice(key);
+        shown::put(message, |part| bytes.extend_from_slice(part));
+
+        // Unlike `sha2`, `ring` has vector code for processors without SHA instructions.
+        let sha256 = digest(&SHA256, &bytes);
+        let first_bytes = *sha256.as_ref().first_chunk().expect("SHA-256 has 32 bytes");
+        Self { at_s: seconds(message), id: message.id, hash: u32::from_le_bytes(first_bytes) }
     }
 
     /// Where the message stands.
@@ -231,7 +236,9 @@ impl KnownMessages {
         let blocks = &self.known.older;
         let passed = blocks.partition_point(|block| block.last().is_some_and(|last| last.place() < first));
         let older = blocks[passed..].iter().flat_map(|block| block.iter());
-        let behind = older.chain(&self.known.newest).skip_while(move |known| known.place() < first);
+        let newest = &self.known.newest;
+        let newest = &newest[newest.partition_point(|known| known.place() < first)..];
+        let behind = older.chain(newest).skip_while(move |known| known.place() < first);
         behind.take_while(move |known| end.is_none_or(|end| known.place() < end))
     }
 

@@ -168,3 +168,10 @@ fn where_there_is_no_more_room_old_messages_of_the_longest_forum_go_and_then_the
     assert_eq!(write(5001, 178, 2..=NEWEST_MAX as u32), (ALL_MAX, Some(true), Some(false)));
     assert_eq!(write(5002, 179, 1..=1), (ALL_MAX + 1 - NEWEST_MAX, None, Some(false)));
 }
+
+/// Snapshots store these hashes. The expected one is from Python's `hashlib`.
+#[test]
+fn the_hash_of_a_message_never_changes() {
+    let row = v1::MessageStored { text: "Ann: hello".into(), html: "x".repeat(300), ..message(3, 100) };
+    assert_eq!(Fingerprint::of(&[7; 16], &row).hash, 0xf9c8_eea5);
+}
