@@ -42,7 +42,10 @@ impl<'a> Describer<'a> {
                 restricted: self.state.is_restricted_name(name).then_some(true),
             })
         };
-        message.images = UploadName::all_in(&message.text).into_iter().filter_map(image).collect();
+        // Few texts have a path, and one character is found much faster than a folder's name.
+        if message.text.contains('/') {
+            message.images = UploadName::all_in(&message.text).into_iter().filter_map(image).collect();
+        }
         message
     }
 

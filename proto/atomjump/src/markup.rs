@@ -59,7 +59,8 @@ fn attribute(text: &str) -> Option<&str> {
     let rest = rest.strip_prefix('=')?;
     let quote = rest.chars().next().filter(|c| matches!(c, '"' | '\''))?;
     let (value, behind) = rest[1..].split_once(quote)?;
-    let is_allowed = !value.contains(['<', '>'])
+    let is_allowed = !value.contains('<')
+        && !value.contains('>')
         && match name {
             "href" => value == "#" || is_address(value),
             "src" => is_address(value),
@@ -83,7 +84,8 @@ fn is_whisper(value: &str) -> bool {
     let strings = value
         .strip_prefix("whisper(\"")
         .and_then(|rest| rest.strip_suffix("\", true, \"\"); return false;"))
-        .and_then(|strings| strings.split_once("\", \""));
+        .and_then(|strings| strings.split_once('"'))
+        .and_then(|(whom, rest)| Some((whom, rest.strip_prefix(", \"")?)));
     strings.is_some_and(|(whom, name)| is_script_string(whom) && is_script_string(name))
 }
 
@@ -121,7 +123,10 @@ mod tests {
             "<a href=\" javascript:alert(1)\">x</a>",
             "<a onclick='whisper(\"a\", \"b&quot;);alert(1);//\", true, \"\"); return false;'>x</a>",
             "<a onclick='whisper(\"a\", \"b\\\", alert(1), \"\", true, \"\"); return false;'>x</a>",
+            "<a onclick='whisper(\"a\"+alert(1), \"b\", true, \"\"); return false;'>x</a>",
             "<a onclick='alert(1)'>x</a>",
+            "<a title='<'>x</a>",
+            "<a title='>'>x</a>",
             "<A HREF='http://h'>x</A>",
             "<a href='http://h'",
             "<svg onload=alert(1)>",

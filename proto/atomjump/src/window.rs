@@ -92,9 +92,10 @@ impl ForumWindow {
     pub fn new(loaded: Rows, capacity: usize) -> Self {
         let mut window = Self { forum: loaded.forum, capacity, ..Self::default() };
         window.subscriptions = loaded.subscriptions.into_iter().map(|row| (row.user_id, row)).collect();
-        for message in loaded.messages {
-            window.insert(Row::new(message));
-        }
+        // A map is built faster from all its entries than by one insertion for each.
+        window.times = loaded.messages.iter().map(|message| (message.id, message.shouted_at_s)).collect();
+        window.messages = loaded.messages.into_iter().map(Row::new).map(|row| (row.key(), row)).collect();
+        window.bytes = window.messages.values().map(|row| row.bytes()).sum();
         if !loaded.is_complete {
             window.floor = window.messages.first_key_value().map(|(key, _)| *key);
         }

@@ -143,7 +143,9 @@ impl Judged {
         known: &KnownMessages,
         changed: &BTreeSet<u32>,
     ) -> Self {
-        let (mut found, mut same, mut outdated) = (Differences::default(), Vec::new(), BTreeSet::new());
+        let mut found = Differences::default();
+        let mut same = Vec::with_capacity(page.messages.len());
+        let mut outdated = BTreeSet::new();
         let last = page.messages.last().filter(|_| !page.is_complete).map(place);
         // Of a long forum this leaves out nearly all at once.
         let near: Box<dyn Iterator<Item = &Fingerprint>> = match which {

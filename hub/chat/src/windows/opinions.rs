@@ -92,14 +92,17 @@ impl Opinions {
             return sent;
         }
         let until = deadline.min(self.deadline(question.forum, SETTLED_WITHIN));
+        // The rare cases are boxed, because every load would otherwise allocate and copy the room for them.
         match self.by_log(question, sent, until).await {
             (sent, Word::Right) => sent,
-            (sent, Word::RightInPart | Word::Nothing) => self.compare(question, sent, deadline).await,
+            (sent, Word::RightInPart | Word::Nothing) => {
+                Box::pin(self.compare(question, sent, deadline)).await
+            }
             // A moment ago nobody had it right, so not all are asked again.
             (sent, Word::Wrong(_)) if self.disbelieved.lock().has(question.forum) => {
-                self.compare(question, sent, deadline).await
+                Box::pin(self.compare(question, sent, deadline)).await
             }
-            (sent, Word::Wrong(found)) => self.replace(question, (sent, found), until).await,
+            (sent, Word::Wrong(found)) => Box::pin(self.replace(question, (sent, found), until)).await,
         }
     }
 

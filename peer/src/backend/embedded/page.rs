@@ -10,6 +10,8 @@ use crate::backend::{BackendError, ForumPage, PAGE_BYTES_MAX};
 
 /// A place above all messages.
 const TOP: (u64, u32) = (i64::MAX as u64, u32::MAX);
+/// A page begins with room for so many messages, which a hub asks for to show the usual list.
+const USUAL_MESSAGES: usize = 32;
 
 /// Is shown one message after another, while it returns true.
 type Visit<'a> = &'a mut dyn FnMut(v1::MessageStored) -> bool;
@@ -55,7 +57,8 @@ fn merge<R: Ord>(
     let mut unwritten: Vec<_> = overlay.active().filter(|row| rank(row).is_some()).cloned().collect();
     unwritten.sort_by_key(&rank);
     let unwritten = unwritten.into_iter().peekable();
-    let mut filling = Filling { messages: Vec::new(), limit, bytes: 0, is_full: false, unwritten };
+    let messages = Vec::with_capacity(limit.min(USUAL_MESSAGES));
+    let mut filling = Filling { messages, limit, bytes: 0, is_full: false, unwritten };
 
     // One more than fits tells whether the page is the last.
     let page = read(limit.saturating_add(overlay.hidden_max() + 1), &mut |row| {
