@@ -136,13 +136,14 @@ impl Windows {
     ) -> Result<(PeerId, Installed), CallError> {
         counter!("loop_windows_loaded_total").increment(1);
         let reads_ahead = self.reads_ahead(forum);
-        let limit = if reads_ahead { LOADED_MESSAGES } else { need.loaded() };
+        let limit = if reads_ahead { LOADED_MESSAGES } else { self.spare_rows.limit_for(&need) };
         let question = |state: &HubState| {
             let question = Question::new(state, forum, Which::Newest(None), limit)?;
             Some(question.with_names(reads_ahead, need.name.clone()))
         };
         let (peer, mut page) = self.ask(question, None, Instant::now() + LOADED_WITHIN).await?;
         page.keep_within(LOADED_BYTES_MAX);
+        self.spare_rows.observe(&page.messages);
         if let Some(delay) = self.confirm_subscribers(forum, peer, &mut page).await {
             slot.reconfirm_at.get_or_init(|| Instant::now() + delay);
         }

@@ -142,6 +142,26 @@ async fn a_miss_is_one_question_for_the_rows_and_the_name_that_are_needed() {
 }
 
 #[tokio::test]
+async fn spare_rows_are_left_out_while_all_messages_are_public() {
+    let hub = Hub::new(0, false);
+    let private = v1::MessageStored { whisper_to_address: "192.1.2.3".into(), ..Default::default() };
+    let typing = v1::MessageStored { status: v1::MessageStatus::Typing.into(), ..Default::default() };
+    for hidden in [private, typing] {
+        for number in 0..FORUMS {
+            hub.list(number, 199).await;
+        }
+        hub.questions();
+        hub.list(0, 25).await;
+        hub.post(1).await;
+        assert_eq!(hub.questions(), [26, 1]);
+
+        hub.windows.spare_rows.observe(&[hidden]);
+        hub.list(2, 25).await;
+        assert_eq!(hub.questions(), [32]);
+    }
+}
+
+#[tokio::test]
 async fn an_old_peer_is_asked_for_the_name_in_a_second_question() {
     let hub = Hub::new(0, true);
     assert_eq!((hub.post(0).await, hub.questions()), (vec![Some(1)], vec![1, 0]));

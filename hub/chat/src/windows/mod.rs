@@ -8,6 +8,7 @@
 mod cache;
 mod check;
 mod compare;
+mod desk_index;
 mod drafting;
 #[cfg(test)]
 mod in_turn;
@@ -32,6 +33,7 @@ mod table;
 #[cfg(test)]
 mod tests;
 mod titles;
+mod trigrams;
 mod trust;
 mod view;
 mod walk;
@@ -74,6 +76,7 @@ pub(crate) use self::{
 };
 use self::{
     check::{Page, Which},
+    need::SpareRows,
     pages::RecentPages,
     question::{Question, Sent},
     table::SLOT_BYTES,
@@ -103,11 +106,14 @@ pub struct Windows {
     pub cache: Arc<WindowCache>,
     pub(crate) pages: RecentPages,
     rows: PeerRows,
+    spare_rows: SpareRows,
     opinions: Option<Opinions>,
     /// Turns of answers that need older messages.
     long_answers: Turns,
     /// Places of loads. These outlive their readers, so nothing else bounds them.
     loads: Arc<Semaphore>,
+    /// The task that reads conversations into the index of desks holds its one permit.
+    indexing: Arc<Semaphore>,
     /// Titles of forums without a window, and when they were fetched.
     titles: Mutex<LruCache<ForumId, (String, Instant)>>,
 }
@@ -121,9 +127,11 @@ impl Windows {
             cache,
             pages: RecentPages::default(),
             rows,
+            spare_rows: SpareRows::default(),
             opinions,
             long_answers,
             loads,
+            indexing: Arc::new(Semaphore::new(1)),
             titles: Mutex::new(LruCache::new(TITLES_MAX)),
         })
     }
