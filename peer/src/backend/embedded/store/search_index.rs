@@ -42,6 +42,13 @@ END;
 INSERT INTO search_queue SELECT int_ssshout_id FROM tbl_ssshout ORDER BY int_ssshout_id;
 ";
 
+/// Merging segments is much of the cost of indexing. FTS5 would by default begin a new segment after 1 MiB, which is in the middle of an
+/// ordinary batch, and would merge four at a time. The index stores these settings, and earlier releases accept them.
+const SETTINGS: &str = "
+INSERT INTO search_index (search_index, rank) VALUES ('hashsize', 2 * 1024 * 1024);
+INSERT INTO search_index (search_index, rank) VALUES ('automerge', 8);
+";
+
 // Conditions on messages. The parameters are the query, the forum, a time and an id. A plus keeps SQLite from going by that column.
 const BY_ID: &str = "+int_layer_id = ?2 AND int_ssshout_id IN (SELECT id FROM search_queue UNION ALL SELECT rowid FROM search_index(?1))";
 const IN_ORDER: &str = "int_layer_id = ?2 AND (+int_ssshout_id IN search_queue OR +int_ssshout_id IN (SELECT rowid FROM search_index(?1)))";
@@ -67,7 +74,16 @@ pub fn step(connection: &mut Connection) -> rusqlite::Result<bool> {
     transaction.commit().map(|()| true)
 }
 
+/// Gives [`SETTINGS`] to an index that lacks them, because it is new or an earlier release has made it.
+fn configure(connection: &Connection) -> rusqlite::Result<()> {
+    let sql = "SELECT 1 FROM search_index_config WHERE k = 'hashsize'";
+    let is_configured = connection.prepare_cached(sql)?.exists([])?;
+    if is_configured { Ok(()) } else { connection.execute_batch(SETTINGS) }
+}
+
 fn index_batch(connection: &Connection) -> rusqlite::Result<()> {
+    configure(connection)?;
+
     let mut statement = connection.prepare_cached(
         "SELECT id, int_layer_id, var_shouted, var_username FROM search_queue LEFT JOIN tbl_ssshout ON int_ssshout_id = id \
          ORDER BY id LIMIT ?1",
@@ -284,6 +300,20 @@ mod tests {
         let connection = connect(dir.path());
         assert_eq!((steps, found(&connection, "hub", true)), (7, (vec![9000, 1], 2)));
         assert_eq!(found(&connection, "ea", true), (found(&connection, "ea", false).0, 6024));
+    }
+
+    #[test]
+    fn a_batch_of_ordinary_messages_in_many_forums_makes_one_segment() {
+        let dir = tempfile::tempdir().unwrap();
+        let mut connection = connect(dir.path());
+        connection.execute_batch(TABLES).unwrap();
+        let text = "an ordinary line of chat, neither long nor short, about tea and rhubarb";
+        let messages: Vec<_> = (1..=BATCH_MAX).map(|id| message(id, id % 500, text)).collect();
+        write(&mut connection, &messages);
+
+        assert!(step(&mut connection).unwrap());
+        let sql = "SELECT count(DISTINCT segid) FROM search_index_idx";
+        assert_eq!(connection.query_row(sql, [], |row| row.get(0)), Ok(1));
     }
 
     #[test]
