@@ -37,6 +37,13 @@ const PAUSES_MAX: u32 = 5;
 const LITTLE_RECORDS: u64 = 256;
 /// Rows of one transaction, about: enough to make the fsync's share small.
 const TRANSACTION_CHANGES: usize = 4096;
+/// The writer is *busy* while its transactions have at least so many changes. That takes several hundred posts a second.
+const BUSY_CHANGES: usize = 128;
+/// The page cache of a busy writer. A post can change a page of its own in each of three indexes. If these pages do not fit, SQLite
+/// writes them out in the middle of the transaction, and reads them again.
+const BUSY_CACHE_KIB: i32 = 8192;
+/// The page cache at other times, which is SQLite's default.
+const CACHE_KIB: i32 = 2000;
 /// Records with more rows than these, on average, are those of an import or a restore.
 const BULK_ROWS: u64 = 16;
 /// Somebody waits for such rows, and nobody for their search index. So it rests for this many pauses after each such transaction.
@@ -114,6 +121,8 @@ pub struct Disk {
     pub rebuilds_index: bool,
     /// Pauses until indexing goes on.
     pub index_rests: u32,
+    /// Whether the writer is in a series of large transactions.
+    pub is_busy: bool,
     pub reclaimer: Reclaimer,
     pub shared: Arc<Shared>,
     pub moved: watch::Sender<u64>,
@@ -127,9 +136,14 @@ impl Disk {
             if round.is_multiple_of(NAME_INDEX_ROUNDS) && self.unwritten.is_none() && self.may_write() {
                 let _ = name_index::build(&mut self.connection);
             }
-            let goes_on = match self.next(!self.has_discards && !has_chores) {
+            // A busy writer must notice an empty queue, to shrink its cache and to index the rest.
+            let waits = !self.has_discards && !has_chores && !self.is_busy;
+            let goes_on = match self.next(waits) {
                 Ok(message) => self.write_from(message) && self.discard_some(),
-                Err(TryRecvError::Empty) => self.discard_some(),
+                Err(TryRecvError::Empty) => {
+                    self.set_busy(false);
+                    self.discard_some()
+                }
                 Err(TryRecvError::Disconnected) => false,
             };
             self.index_rests = self.index_rests.saturating_sub(1);
@@ -192,9 +206,21 @@ impl Disk {
                 return;
             }
         }
+        self.set_busy(false);
         while self.has_discards && self.discard_some() {}
         while self.index_some() {}
         while self.reclaim_some() {}
+    }
+
+    /// Notes whether the writer is busy, and gives it the page cache for that.
+    fn set_busy(&mut self, is_busy: bool) {
+        if self.is_busy == is_busy {
+            return;
+        }
+        self.is_busy = is_busy;
+        let cache_kib = if is_busy { BUSY_CACHE_KIB } else { CACHE_KIB };
+        // Either size works. If the database is damaged, the next transaction reports it.
+        let _ = self.connection.pragma_update(None, "cache_size", -cache_kib);
     }
 
     /// Adds a batch to the search index, unless rows wait for room or the store is closing. True: there may be more.
@@ -202,7 +228,7 @@ impl Disk {
         if self.unwritten.is_some() || !self.may_write() || self.shared.progress.lock().is_closing {
             return false;
         }
-        match search_index::step(&mut self.connection).map_err(failed) {
+        match search_index::step(&mut self.connection, self.is_busy).map_err(failed) {
             Ok(false) => {
                 self.rebuilds_index = false;
                 false
@@ -238,11 +264,14 @@ impl Disk {
         match first {
             Message::Close => false,
             Message::Job(job) => {
+                // Sorting and rewriting take several times the size of the cache.
+                self.set_busy(false);
                 let done = job(&mut self.connection);
                 self.tell(done, 0)
             }
             Message::Batch { changes, through } => {
                 let (changes, through) = self.group(changes, through);
+                self.set_busy(changes.len() >= BUSY_CHANGES);
                 let records = through.saturating_sub(self.shared.progress.lock().durable).max(1);
                 if changes.len() as u64 / records > BULK_ROWS {
                     self.index_rests = BULK_PAUSES;

@@ -63,9 +63,12 @@ fn has_rows(connection: &Connection, table: &str, count: u32) -> rusqlite::Resul
 }
 
 /// Makes the index or adds one batch to it, in a transaction. Whether there was anything to do.
-pub fn step(connection: &mut Connection) -> rusqlite::Result<bool> {
+///
+/// A busy writer waits for a full batch, which costs about half as much for each message as the smallest one.
+pub fn step(connection: &mut Connection, is_busy: bool) -> rusqlite::Result<bool> {
     let exists = exists(connection)?;
-    let (table, count) = if exists { ("search_queue", BATCH_MIN) } else { ("tbl_ssshout", MESSAGES_MIN) };
+    let batch_min = if is_busy { BATCH_MAX } else { BATCH_MIN };
+    let (table, count) = if exists { ("search_queue", batch_min) } else { ("tbl_ssshout", MESSAGES_MIN) };
     if !has_rows(connection, table, count)? {
         return Ok(false);
     }
@@ -289,7 +292,7 @@ mod tests {
             [message(1, FORUM, "Rhubarb"), message(2, 17, "rhubarb"), message(9000, FORUM, "rhubarbs")];
         write(&mut connect(dir.path()), &[filler(SORTED_MAX + BATCH_MAX), rare.to_vec()].concat());
         let mut steps = 0;
-        while step(&mut connect(dir.path())).unwrap() {
+        while step(&mut connect(dir.path()), false).unwrap() {
             steps += 1;
             // What a kill in the next batch leaves.
             let killed = connect(dir.path());
@@ -311,9 +314,22 @@ mod tests {
         let messages: Vec<_> = (1..=BATCH_MAX).map(|id| message(id, id % 500, text)).collect();
         write(&mut connection, &messages);
 
-        assert!(step(&mut connection).unwrap());
+        assert!(step(&mut connection, false).unwrap());
         let sql = "SELECT count(DISTINCT segid) FROM search_index_idx";
         assert_eq!(connection.query_row(sql, [], |row| row.get(0)), Ok(1));
+    }
+
+    #[test]
+    fn only_a_busy_writer_waits_for_a_full_batch() {
+        for (queued, is_busy, is_indexed) in
+            [(BATCH_MIN, false, true), (BATCH_MAX - 1, true, false), (BATCH_MAX, true, true)]
+        {
+            let dir = tempfile::tempdir().unwrap();
+            let mut connection = connect(dir.path());
+            connection.execute_batch(TABLES).unwrap();
+            write(&mut connection, &filler(queued));
+            assert_eq!(step(&mut connection, is_busy), Ok(is_indexed), "{queued} messages");
+        }
     }
 
     #[test]

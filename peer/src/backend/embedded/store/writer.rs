@@ -95,6 +95,7 @@ impl Writer {
             owes_discards: false,
             rebuilds_index: false,
             index_rests: 0,
+            is_busy: false,
             reclaimer: Reclaimer::default(),
             shared: Arc::clone(&shared),
             moved,
@@ -334,6 +335,20 @@ mod tests {
     fn message(id: u32) -> Change {
         let text = "x".repeat(10_000);
         Change::Message(v1::MessageStored { id, forum_id: 178, text, ..Default::default() })
+    }
+
+    #[test]
+    fn a_job_after_a_large_transaction_has_the_small_page_cache() {
+        let dir = tempfile::tempdir().unwrap();
+        let connection = connect(&dir.path().join("x.sqlite3"), WriteMode::WhenTold).unwrap();
+        let cache_size = |connection: &Connection| {
+            connection.pragma_query_value(None, "cache_size", |row| row.get::<_, i32>(0)).map_err(failed)
+        };
+        let small = cache_size(&connection).unwrap();
+
+        let writer = Writer::start(connection, 0, WriteMode::WhenTold).unwrap();
+        writer.write((1..=200).map(message).collect(), 1).unwrap();
+        assert_eq!(writer.run(cache_size).unwrap(), small);
     }
 
     #[test]
