@@ -1,7 +1,10 @@
 //! The forums' records that are applied and still on their way to the disk. A read lays them over the disk's rows, so it neither waits
 //! for a transaction nor causes one.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    sync::{Arc, OnceLock},
+};
 
 use bytes::Bytes;
 use loop_proto::v1;
@@ -22,12 +25,44 @@ struct Queued {
     record: u64,
     forum: u32,
     /// `None`: the forum's rows change in a way that only the disk can show.
-    facts: Option<Bytes>,
+    facts: Option<Arc<Facts>>,
+}
+
+/// A message's id and its new row. The row is `None` if the message is hidden or removed.
+type MessageChange = (u32, Option<Arc<v1::MessageStored>>);
+
+/// The facts of one record. Only the first read decodes them, because a busy forum is read many times between two transactions.
+struct Facts {
+    encoded: Bytes,
+    decoded: OnceLock<Result<Option<Vec<MessageChange>>, BackendError>>,
+}
+
+impl Facts {
+    /// Returns `None` if the record changes more than messages.
+    fn messages(&self, record: u64, forum: u32) -> Result<Option<&[MessageChange]>, BackendError> {
+        let decoded = self.decoded.get_or_init(|| {
+            let changes = staged_changes(record, forum, &self.encoded)?;
+            Ok(changes.into_iter().map(message_change).collect())
+        });
+        match decoded {
+            Ok(messages) => Ok(messages.as_deref()),
+            Err(error) => Err(error.clone()),
+        }
+    }
+}
+
+fn message_change(change: Change) -> Option<MessageChange> {
+    match change {
+        Change::Message(row) => Some((row.id, row.active.then(|| Arc::new(row)))),
+        Change::MessageRemoved(id, _) => Some((id, None)),
+        Change::MessageHidden(hidden) => Some((hidden.id, None)),
+        _ => None,
+    }
 }
 
 /// The messages of one forum whose rows on disk may be outdated. `None`: the message is hidden or removed.
 #[derive(Default)]
-pub struct Overlay(BTreeMap<u32, Option<v1::MessageStored>>);
+pub struct Overlay(BTreeMap<u32, Option<Arc<v1::MessageStored>>>);
 
 impl Overlay {
     /// Whether the disk's row of this message does not count.
@@ -42,13 +77,14 @@ impl Overlay {
 
     /// Its active messages, by id.
     pub fn active(&self) -> impl Iterator<Item = &v1::MessageStored> {
-        self.0.values().flatten()
+        self.0.values().filter_map(Option::as_deref)
     }
 }
 
 impl Unwritten {
     /// Notes a record that the writer has been given.
     pub fn push(&self, record: u64, forum: u32, facts: Option<Bytes>) {
+        let facts = facts.map(|encoded| Arc::new(Facts { encoded, decoded: OnceLock::new() }));
         self.0.lock().push_back(Queued { record, forum, facts });
     }
 
@@ -78,18 +114,15 @@ impl Unwritten {
 
         let mut messages = BTreeMap::new();
         for Queued { record, facts, .. } in queued {
-            let Some(facts) = facts else {
+            let changes = match &facts {
+                Some(facts) => facts.messages(record, forum)?,
+                None => None,
+            };
+            if let Some(changes) = changes {
+                messages.extend(changes.iter().cloned());
+            } else {
                 store.wait_durable(record)?;
                 messages.clear();
-                continue;
-            };
-            for change in staged_changes(record, forum, &facts)? {
-                match change {
-                    Change::Message(row) => drop(messages.insert(row.id, row.active.then_some(row))),
-                    Change::MessageRemoved(id, _) => drop(messages.insert(id, None)),
-                    Change::MessageHidden(hidden) => drop(messages.insert(hidden.id, None)),
-                    _ => store.wait_durable(record)?,
-                }
             }
         }
         Ok(Overlay(messages))
