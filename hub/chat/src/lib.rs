@@ -16,6 +16,8 @@ mod outbox;
 mod push;
 pub mod screening;
 pub mod sites;
+#[cfg(test)]
+mod test_site;
 pub mod uploads;
 mod watchers;
 pub mod webhooks;

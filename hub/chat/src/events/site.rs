@@ -29,7 +29,7 @@ use prost::Message as _;
 use tokio::time::Instant;
 
 use super::{
-    conversations::{digest, missed},
+    conversations::{Written, missed, recent_first},
     follow::{Batch, Follower, REPLAYED_MAX, Wake, follow},
 };
 use crate::{
@@ -117,7 +117,7 @@ impl Calls {
             let digest = match cursor {
                 _ if !is_staff => 0,
                 Some(cursor) => cursor.forum,
-                None => digest(sites.of_kind(site, Kind::Conversation).map(Arc::as_ref)),
+                None => sites.conversation_digest(site),
             };
             let mut follower = SiteFollower {
                 calls: self,
@@ -237,25 +237,26 @@ impl SiteFollower {
     fn changed_conversations(&mut self, before: &Sites) -> BTreeSet<Key> {
         let is_own = |key: &Key| key.scope == self.site && key.kind == Kind::Conversation;
         let changed: BTreeSet<_> = self.sites.changed_since(before).filter(is_own).collect();
-        let versions = changed.iter().flat_map(|key| [before.get(key), self.sites.get(key)]).flatten();
-        self.digest ^= digest(versions.map(Arc::as_ref));
+        self.digest ^= before.conversation_digest(self.site) ^ self.sites.conversation_digest(self.site);
         changed
     }
 
     /// Those that have changed since its cursor; `None`: that cannot be told.
-    fn missed_conversations(&mut self, written: &BTreeSet<u32>) -> Option<BTreeSet<Key>> {
-        let all: Vec<_> = self.sites.of_kind(self.site, Kind::Conversation).map(Arc::as_ref).collect();
-        missed(&all, std::mem::replace(&mut self.digest, digest(all.iter().copied())), written)
+    fn missed_conversations(&mut self, written: &[Written]) -> Option<BTreeSet<Key>> {
+        let before = std::mem::replace(&mut self.digest, self.sites.conversation_digest(self.site));
+        missed(&self.sites, self.site, before, written, recent_first(&self.sites, self.site))
     }
 
     /// The messages that were stored behind the cursor, also those that the reader sees only in a conversation.
-    fn written(&self, state: &HubState) -> BTreeSet<u32> {
+    fn written(&self, state: &HubState) -> Vec<Written> {
         let records = self.records(state).into_iter().flat_map(BTreeMap::into_values).flatten();
         let facts = records.filter_map(|record| v1::Facts::decode(record.facts()?.facts.clone()).ok());
-        let id = |fact: v1::Fact| {
-            if let v1::fact::Kind::MessageStored(row) = fact.kind? { Some(row.id) } else { None }
+        let written = |fact: v1::Fact| {
+            let v1::fact::Kind::MessageStored(row) = fact.kind? else { return None };
+            let forum = state.forum(ForumId::new(row.forum_id)?)?.key;
+            Some(Written { id: row.id, forum, users: [row.author_id, row.whisper_to_id] })
         };
-        facts.flat_map(|facts| facts.facts).filter_map(id).collect()
+        facts.flat_map(|facts| facts.facts).filter_map(written).collect()
     }
 
     /// Other sites wake nobody here, so their questions come with the next heartbeat.

@@ -122,6 +122,14 @@ impl Key {
         Self::new(scope, Kind::Contact, 1 << 32 | id as u128)
     }
 
+    /// Returns a conversation's share of its site's digest. Clients carry digests from hub to hub, so this hash must not change.
+    #[doc(hidden)]
+    pub fn conversation_hash(self, is_done: bool) -> u32 {
+        let id = u128::from_be_bytes(self.id);
+        let mix = |state: u64, word: u64| (state.rotate_left(32) ^ word).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        ([(id >> 64) as u64, id as u64, is_done.into(), 0].into_iter().fold(1, mix) >> 32) as u32
+    }
+
     /// The key of a visitor's conversation in a forum.
     pub const fn of_conversation(scope: Scope, visitor: u32, forum: ForumKey) -> Self {
         Self::new(scope, Kind::Conversation, (visitor as u128) << 96 | u128::from_be_bytes(forum.0) >> 32)

@@ -71,6 +71,7 @@ pub struct Sites {
     /// Conversations by site and whether they are done, then by their newest message.
     by_activity: OrdSet<((Scope, bool), u32, [u8; 16])>,
     conversations: OrdMap<(Scope, bool), u32>,
+    conversation_digests: OrdMap<Scope, u32>,
     /// The open conversations that wait for an answer, by their newest question; and how many they are.
     by_question: OrdSet<(Scope, u32, [u8; 16])>,
     unanswered: OrdMap<Scope, u32>,
@@ -287,6 +288,12 @@ impl Sites {
         self.conversations.get(&(site, is_done)).copied().unwrap_or(0)
     }
 
+    /// Returns the XOR of [`Key::conversation_hash`] over a site's conversations.
+    #[doc(hidden)]
+    pub fn conversation_digest(&self, site: Scope) -> u32 {
+        self.conversation_digests.get(&site).copied().unwrap_or(0)
+    }
+
     /// How a user has asked to be mailed.
     pub fn contact(&self, site: Scope, user: u32) -> Option<&v1::Contact> {
         let Value::Contact(contact) = self.value(site, Kind::Contact, user.into())? else { return None };
@@ -469,6 +476,9 @@ impl Sites {
                 let (list, newest) = ((scope, conversation.is_done), conversation.message_ids.last());
                 toggle(&mut self.by_activity, (list, newest.copied().unwrap_or(0), id), enters);
                 tally(&mut self.conversations, list, enters);
+                let digest =
+                    self.conversation_digest(scope) ^ entry.key.conversation_hash(conversation.is_done);
+                assign(&mut self.conversation_digests, scope, digest, digest != 0);
                 if !conversation.is_done && !conversation.is_answered() {
                     toggle(&mut self.by_question, (scope, conversation.question_id, id), enters);
                     tally(&mut self.unanswered, scope, enters);
