@@ -7,7 +7,7 @@ use crate::{ids::ForumKey, v1};
 const ALPHABET: &[u8; 32] = b"0123456789abcdefghijklmnopqrstuv";
 
 /// What bans and settings apply to: a site, or one forum outside sites. Does not print, because a site's id begins its forums' names.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Scope(pub [u8; 16]);
 
 impl Scope {

@@ -387,6 +387,7 @@ impl Parts {
             held.extend(log.held());
             held.push(waiters.held(WAITING_MAX));
             held.extend(windows.held());
+            held.push(("desk_index_bytes", windows.desk_index_bytes()));
             held.extend(mesh.presence.held(peer_queue));
             held.extend(mesh.links.held());
             held.extend(content.held());

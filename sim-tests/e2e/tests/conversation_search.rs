@@ -1,7 +1,12 @@
 //! The team finds a conversation by a word or a name in it, and nothing that is not theirs to read.
 
-use anyhow::{Context, Result};
-use loop_sim_tests::{installation::Installation, site::Person};
+use anyhow::{Context, Result, ensure};
+use loop_sim_tests::{
+    churn::metric,
+    expect::eventually,
+    installation::{Installation, PATIENCE},
+    site::Person,
+};
 use serde_json::{Value, json};
 
 use crate::desks::{conversations, create_desk};
@@ -69,5 +74,33 @@ async fn in_a_public_chat_only_what_was_written_to_the_team_is_found() -> Result
     assert!(
         found(&owner, site, "five").await?.is_empty() && found(&owner, site, "everybody").await?.is_empty()
     );
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_encrypted_desk_is_read_once_and_then_only_where_it_matches_or_has_changed() -> Result<()> {
+    let hub = Installation::standalone().await?;
+    let ops = format!("http://{}", hub.flag("--ops-listen").context("no port")?);
+    let owner = Person::with_account(&hub.url, "Olga", 1).await?;
+    let site = create_desk(&owner).await?;
+    owner.act(&site, "", json!({"set_confinement": {"confined": false}})).await?;
+    let forum = format!("{site}/chat");
+    for number in 10..18 {
+        Person::new(&hub.url, "Guest", number)?.post(&forum, "Hello").await?;
+    }
+    let ann = Person::new(&hub.url, "Ann", 2)?;
+    let order = ann.post(&forum, "Green tea").await?;
+
+    eventually("a search reads one of nine conversations", PATIENCE, || async {
+        let before = metric(&ops, "loop_rows_asked_total").await?;
+        assert_eq!(found(&owner, &site, "green").await?, ["Green tea"]);
+        let questions = metric(&ops, "loop_rows_asked_total").await? - before;
+        ensure!((1.0..2.0).contains(&questions), "{questions} questions");
+        Ok(())
+    })
+    .await;
+
+    ann.call(&format!("PATCH messages/{order}?forum={forum}"), json!({"text": "Rhubarb"})).await?;
+    assert_eq!(found(&owner, &site, "rhubarb").await?, ["Rhubarb"]);
     Ok(())
 }

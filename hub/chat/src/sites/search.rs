@@ -1,10 +1,9 @@
-//! Searches a site's conversations. Trusted peers rule out the forums without a match, and the hub reads the others, checked as always.
+//! Searches a site's conversations. An index and trusted peers rule out those without a match, and the hub reads and checks the others.
 
 use std::{
     cmp::Reverse,
     collections::{BTreeMap, BTreeSet},
     net::{IpAddr, Ipv4Addr},
-    sync::Arc,
     time::Duration,
 };
 
@@ -18,7 +17,7 @@ use loop_proto::{
 };
 use loop_raft_store::machine::{
     HubState,
-    sites::{self, Key, Kind, SiteRole, Value},
+    sites::{Key, SiteRole, Value},
 };
 use tokio::time::Instant;
 
@@ -36,8 +35,9 @@ use crate::{
 
 /// Conversations in a reply.
 const PAGE: usize = 20;
-/// Conversations of which peers are asked at once. The first time, a peer reads each of them.
-const BATCH: usize = 2500;
+/// Peers are first asked about so many conversations, which are enough for a common word. Each further batch is four times as large.
+const BATCH_MIN: usize = 32;
+const BATCH_MAX: usize = 2048;
 /// Forums that are read at once. An address has eight turns for older messages, and its other requests need some too.
 const FORUMS_AT_ONCE: usize = 6;
 /// Pages that are read of one forum.
@@ -85,6 +85,7 @@ pub(super) async fn search(cx: &Context<'_>, asked: v1::SearchConversations) -> 
         Search { cx, sought, nameless, is_desk: record.desk, until, read, hits, is_incomplete: false };
     let end = (asked.offset as usize).saturating_add(PAGE);
     search.run(site, end).await?;
+    cx.calls.windows.index_desk(site);
 
     let (more, until) = (search.hits.len() > end, cx.deadline.min(Instant::now() + TEXTS_WITHIN));
     let describe = async |Hit { key, conversation, row }| {
@@ -105,16 +106,17 @@ impl Search<'_> {
         let (cx, windows) = (self.cx, &self.cx.calls.windows);
         let from = cx.call.visitor.as_ref().map_or(Ipv4Addr::UNSPECIFIED.into(), |visitor| visitor.from);
         let _turn = cx.calls.search_turn(from, self.until).await.ok_or(CallError::Timeout)?;
-        let keys: Vec<Key> = cx.read(|state| {
-            [false, true].into_iter().flat_map(|is_done| state.sites().conversations(site, is_done)).collect()
-        });
+        let candidates = windows.candidates(site, &self.sought, self.nameless);
 
-        let mut by_visitor = cx.read(|state| self.by_visitor(state, site));
-
-        for batch in keys.chunks(BATCH) {
+        let mut rest = candidates.as_slice();
+        let mut batch_size = BATCH_MIN;
+        while !rest.is_empty() {
             if self.is_incomplete && Instant::now() >= self.until {
                 break;
             }
+            let (batch, later) = rest.split_at(batch_size.min(rest.len()));
+            rest = later;
+            batch_size = BATCH_MAX.min(batch_size * 4);
             let (keys, grants): (Vec<Key>, Vec<Grant>) =
                 cx.read(|state| batch.iter().filter_map(|key| Some((*key, grant_of(state, key)?))).unzip());
             let ruled_out = windows.rule_out(&grants, &self.sought, self.until).await;
@@ -124,8 +126,7 @@ impl Search<'_> {
                     return Ok(());
                 }
                 // A matching message is the better hit, because the conversation opens there.
-                let of_visitor =
-                    by_visitor.remove(&key).map(|conversation| Hit { key, conversation, row: None });
+                let of_visitor = cx.read(|state| self.by_visitor(state, key));
                 if ruled_out.contains(&grant.forum().get()) {
                     self.hits.extend(of_visitor);
                     continue;
@@ -197,33 +198,24 @@ impl Search<'_> {
 
     /// What the inbox shows of a visitor may be in no message: the site's id for them, their address, their number, or the name of a
     /// guest's heir. An address that the team may not see finds nothing.
-    fn by_visitor(&self, state: &HubState, site: Scope) -> BTreeMap<Key, v1::Conversation> {
+    ///
+    /// The index of desks must have each text that is compared here.
+    fn by_visitor(&self, state: &HubState, key: Key) -> Option<Hit> {
         let sites = state.sites();
-        let label = |entry: &Arc<sites::Entry>| match &entry.value {
-            Value::Identity(identity) => Some((identity.user_id, identity.sub.clone())),
-            Value::Forum(forum) if forum.heir != 0 => {
-                Some((forum.heir, sites.member(site, forum.heir)?.name.clone()))
-            }
-            Value::Contact(contact) if contact.is_shown => {
-                Some((contact.user_id, Known::of(state, site, contact.user_id).email))
-            }
-            _ => None,
-        };
-        let matching = |(user, text)| {
-            self.sought.is_seen_in(&v1::MessageStored { text, ..Default::default() }).then_some(user)
-        };
-        let keyed = |one: &v1::Conversation| {
-            Some((
-                Key::of_conversation(site, one.user_id, ForumKey::from_bytes(&one.forum_key)?),
-                one.clone(),
-            ))
-        };
+        let site = key.scope;
+        let Value::Conversation(conversation) = &sites.get(&key)?.value else { return None };
+        let user = sites.holder(site, conversation);
 
-        let entries = [Kind::Identity, Kind::Forum, Kind::Contact]
-            .into_iter()
-            .flat_map(|kind| sites.of_kind(site, kind));
-        let users = entries.filter_map(label).filter_map(matching).chain(self.nameless);
-        users.flat_map(|user| sites.conversations_of(site, user)).filter_map(keyed).collect()
+        let Known { sub, email, .. } = Known::of(state, site, user);
+        let heir = sites.inherited(user).find(|(of, ..)| *of == site).and_then(|_| sites.member(site, user));
+        let mut labels = [sub, email].into_iter().chain(heir.map(|heir| heir.name.clone()));
+        let has_label =
+            labels.any(|text| self.sought.is_seen_in(&v1::MessageStored { text, ..Default::default() }));
+        (has_label || self.nameless == Some(user)).then(|| Hit {
+            key,
+            conversation: (**conversation).clone(),
+            row: None,
+        })
     }
 
     fn look_at(&mut self, key: Key, forum: ForumId, of_visitor: Option<Hit>) {

@@ -3,7 +3,7 @@
 use std::{
     sync::{
         Arc,
-        atomic::{AtomicU64, Ordering},
+        atomic::{AtomicU64, AtomicUsize, Ordering},
     },
     time::Duration,
 };
@@ -20,6 +20,7 @@ use parking_lot::Mutex;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
 use super::{
+    desk_index::DeskIndex,
     slot::{SharedSlot, Slot},
     table::Table,
 };
@@ -34,12 +35,20 @@ const TRIMMED_MESSAGES: [usize; 2] = [32, 1];
 const TIDY_EVERY: Duration = Duration::from_secs(15);
 /// A window that nobody has looked at for so long is dropped.
 const IDLE_AFTER: Duration = Duration::from_secs(600);
+/// While the hub is short of memory, the cache keeps one part in so many of its size.
+const SHRUNK_PARTS: usize = 4;
+/// Whoever uses the cache also makes room in it, so its limit falls in steps that hold nobody up.
+const SHRINK_STEP_BYTES: usize = 1 << 20;
 
 /// The loaded windows of one hub.
 pub struct WindowCache {
     pub(super) table: Mutex<Table>,
+    /// Nobody may lock it while reading the state.
+    pub(super) desks: Mutex<DeskIndex>,
     pub(super) state: StateReader,
     pub(super) bytes_max: usize,
+    /// This is `bytes_max`, or less while the hub is short of memory.
+    limit: AtomicUsize,
     /// Every window has the records up to this one. The state shows them a moment earlier.
     pub(super) applied_through: AtomicU64,
 }
@@ -48,7 +57,38 @@ impl WindowCache {
     /// An empty cache of at most `bytes_max` bytes. Windows that are in use may always take [`WINDOW_BYTES_MIN`].
     pub fn new(state: StateReader, bytes_max: usize) -> Arc<Self> {
         let applied_through = state.read(HubState::newest).into();
-        Arc::new(Self { table: Mutex::default(), state, bytes_max, applied_through })
+        let desks = Mutex::new(DeskIndex::new(bytes_max.max(WINDOW_BYTES_MIN) / 4));
+        Arc::new(Self {
+            table: Mutex::default(),
+            desks,
+            state,
+            bytes_max,
+            limit: bytes_max.into(),
+            applied_through,
+        })
+    }
+
+    /// Gives up most of the cache's memory, until [`Self::restore_limit`] is called.
+    #[doc(hidden)]
+    pub async fn shrink(&self) {
+        let target = self.bytes_max / SHRUNK_PARTS;
+        while self.limit() > target {
+            let (_, held) = self.table.lock().held();
+            let lower = self.limit().min(held).saturating_sub(SHRINK_STEP_BYTES).max(target);
+            self.limit.store(lower, Ordering::Relaxed);
+            self.make_room();
+            tokio::task::yield_now().await;
+        }
+    }
+
+    /// Lets the cache grow to its full size again.
+    #[doc(hidden)]
+    pub fn restore_limit(&self) {
+        self.limit.store(self.bytes_max, Ordering::Relaxed);
+    }
+
+    fn limit(&self) -> usize {
+        self.limit.load(Ordering::Relaxed)
     }
 
     /// Drops what nobody looks at, for as long as the hub runs.
@@ -100,6 +140,7 @@ impl WindowCache {
 
     /// The log has gone on. `is_live`: this happens now, and is not read again from what happened earlier.
     pub fn applied(&self, events: &[Event], is_live: bool) {
+        self.desks.lock().applied(events, &self.state);
         for event in events {
             match event {
                 Event::RecordAppended(record) => {
@@ -146,6 +187,7 @@ impl WindowCache {
 
     /// The state was replaced: what was applied in between is not known.
     pub fn clear(&self) {
+        self.desks.lock().clear();
         self.forget_all(|_| true);
         self.applied_through.store(self.state.read(HubState::newest), Ordering::Release);
     }
@@ -156,12 +198,12 @@ impl WindowCache {
 
     /// Whether windows are likely to be trimmed for lack of room.
     pub(super) fn is_crowded(&self) -> bool {
-        self.table.lock().held().1 >= self.bytes_max / 4 * 3
+        self.table.lock().held().1 >= self.limit() / 4 * 3
     }
 
     /// What windows may take while all of them are in use.
     pub(super) fn bytes_in_use_max(&self) -> usize {
-        self.bytes_max.max(WINDOW_BYTES_MIN)
+        self.limit().max(WINDOW_BYTES_MIN)
     }
 
     pub(super) fn resize(&self, forum: ForumId, slot: &SharedSlot, bytes: usize) {
@@ -170,7 +212,7 @@ impl WindowCache {
     }
 
     fn make_room(&self) {
-        let next_victim = || self.table.lock().victim(self.bytes_max, self.bytes_in_use_max());
+        let next_victim = || self.table.lock().victim(self.limit(), self.bytes_in_use_max());
         while let Some((forum, slot)) = next_victim() {
             match slot.trim(&TRIMMED_MESSAGES) {
                 Some(bytes) => self.table.lock().resize(forum, &slot, bytes),
