@@ -14,10 +14,7 @@ use loop_hub_fleet::mesh::{
 use loop_proto::ids::{ForumId, ForumKey, PeerId};
 use loop_raft_store::{
     adapter::{ApplySink, StateReader},
-    machine::{
-        Event, HubState, Record, RecordBody,
-        sites::{Key, Kind, Sites},
-    },
+    machine::{Event, HubState, Record, RecordBody, sites::Sites},
 };
 use metrics::counter;
 use parking_lot::Mutex;
@@ -98,30 +95,8 @@ impl OnApplied {
         let now = (!watchers.is_empty()).then(|| self.reader.read(|state| state.sites().clone()));
         let before = std::mem::replace(&mut *self.sites.lock(), now.clone());
         let Some(now) = now else { return };
-        let Some(before) = before else { return watchers.status_changed(|_, _| true) };
-        let is_shown = |key: &Key| {
-            matches!(
-                key.kind,
-                Kind::Site
-                    | Kind::Confinement
-                    | Kind::Forum
-                    | Kind::Ban
-                    | Kind::Block
-                    | Kind::Held
-                    | Kind::Report
-                    | Kind::Private
-            )
-        };
-        let (changed, others): (Vec<Key>, Vec<Key>) = now.changed_since(&before).partition(is_shown);
-        for key in others.iter().filter(|key| key.kind == Kind::Conversation) {
-            watchers.changed(key_of_site(key.scope), Urgency::High);
-        }
-        if !changed.is_empty() {
-            let concerns = |key: &Key, forum: ForumKey, scope| {
-                if key.kind == Kind::Forum { key.id == forum.0 } else { Some(key.scope) == scope }
-            };
-            watchers.status_changed(|forum, scope| changed.iter().any(|key| concerns(key, forum, scope)));
-        }
+        let Some(before) = before else { return watchers.status_changed(|_| true) };
+        watchers.entries_changed(now.changed_since(&before));
     }
 
     fn tell_of_replaced_rows(&self, forum: ForumId) {

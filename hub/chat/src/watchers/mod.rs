@@ -7,7 +7,7 @@ pub(crate) mod fan_out;
 pub(crate) mod journal;
 
 use std::{
-    collections::HashMap,
+    collections::{BTreeSet, HashMap},
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering},
@@ -15,7 +15,10 @@ use std::{
 };
 
 use loop_proto::{ids::ForumKey, sites::Scope};
-use loop_raft_store::machine::Record;
+use loop_raft_store::machine::{
+    Record,
+    sites::{Key, Kind},
+};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::watch;
 
@@ -112,11 +115,37 @@ impl Watchers {
         self.forums.lock().get(&forum).map(|watched| watched.shared.clone())
     }
 
-    /// The status may have changed in the forums that `is_concerned` picks by their key and site.
-    pub(crate) fn status_changed(&self, is_concerned: impl Fn(ForumKey, Option<Scope>) -> bool) {
-        for (forum, watched) in self.forums.lock().iter() {
+    /// Wakes those whom these entries of the table of sites concern. A new conversation or a question visits no other forum.
+    pub(crate) fn entries_changed(&self, keys: impl Iterator<Item = Key>) {
+        let mut sites = BTreeSet::new();
+        for key in keys {
+            match key.kind {
+                Kind::Conversation => self.changed(key_of_site(key.scope), Urgency::High),
+                Kind::Forum => self.status_changed_in(ForumKey(key.id)),
+                Kind::Report | Kind::Private => self.status_changed_in(key_of_site(key.scope)),
+                Kind::Site | Kind::Confinement | Kind::Ban | Kind::Block | Kind::Held => {
+                    _ = sites.insert(key.scope)
+                }
+                _ => {}
+            }
+        }
+        if !sites.is_empty() {
+            self.status_changed(|site| site.is_some_and(|site| sites.contains(&site)));
+        }
+    }
+
+    fn status_changed_in(&self, forum: ForumKey) {
+        if let Some(shared) = self.shared(forum) {
+            shared.lock().status_version += 1;
+            self.changed(forum, Urgency::High);
+        }
+    }
+
+    /// The status may have changed in the forums that `is_concerned` picks by their site.
+    pub(crate) fn status_changed(&self, is_concerned: impl Fn(Option<Scope>) -> bool) {
+        for watched in self.forums.lock().values() {
             let mut shared = watched.shared.lock();
-            if is_concerned(*forum, shared.scope) {
+            if is_concerned(shared.scope) {
                 shared.status_version += 1;
                 watched.fan_out.wake(Urgency::High);
             }
@@ -209,5 +238,20 @@ mod tests {
         let _receiver = last.changes.clone();
         drop(last);
         assert!(watchers.is_empty());
+    }
+
+    #[test]
+    fn only_those_whom_an_entry_concerns_check_their_status() {
+        let scope = Scope([1; 16]);
+        for (kind, expected) in [(Kind::Forum, [1, 0, 0]), (Kind::Private, [0, 0, 1]), (Kind::Ban, [1, 1, 1])]
+        {
+            let watchers = Arc::new(Watchers::default());
+            let places = [key("a"), key("b"), key_of_site(scope)].map(|forum| watchers.enter(forum));
+            for place in &places {
+                place.shared().scope = Some(scope);
+            }
+            watchers.entries_changed(std::iter::once(Key { scope, kind, id: key("a").0 }));
+            assert_eq!(places.each_ref().map(|place| place.shared().status_version), expected, "{kind:?}");
+        }
     }
 }
