@@ -1,6 +1,6 @@
 //! What the hub decides about clients: whether they are served, and how much they may send. The gateway does not know why.
 
-use std::net::IpAddr;
+use std::{collections::BTreeSet, net::IpAddr};
 
 use futures::future::BoxFuture;
 use loop_proto::sites::Scope;
@@ -15,6 +15,10 @@ pub trait Admission: Send + Sync {
     /// Counts a message from this address, and returns whether it is within the rate limit.
     fn takes_message(&self, from: IpAddr) -> bool;
 }
+
+/// Each call returns the sites in which somebody may have lost access since the last call. `None` stands for all sites.
+#[doc(hidden)]
+pub type ChangedSites = Box<dyn FnMut() -> Option<BTreeSet<Scope>> + Send>;
 
 /// The rules of sites for their clients. `origin` is that of a client's page; programs have none.
 pub trait SiteRules: Send + Sync {
@@ -38,6 +42,12 @@ pub trait SiteRules: Send + Sync {
 
     /// Whether a user who has entered still may.
     fn may_stay(&self, site: Scope, user: u32, origin: Option<&str>) -> Result<(), Refusal>;
+
+    /// Begins to follow the changes that can make [`Self::may_stay`] refuse somebody.
+    #[doc(hidden)]
+    fn follow_changes(&self) -> ChangedSites {
+        Box::new(|| None)
+    }
 
     /// Whether one user may write to another. Only the sender's hub knows their address.
     fn may_send(&self, site: Scope, sender: u32, recipient: u32, from: Option<IpAddr>)

@@ -1,6 +1,7 @@
 //! The gateway as clients that poll see it, without a socket.
 
 use std::{
+    collections::BTreeSet,
     net::Ipv4Addr,
     sync::{
         OnceLock,
@@ -8,13 +9,19 @@ use std::{
     },
 };
 
-use loop_proto::overload::{Refusals, Resource};
+use loop_proto::{
+    overload::{Refusals, Resource},
+    sites::Scope,
+};
 use serde_json::Value;
 use tokio::task::yield_now;
 use tokio_util::sync::CancellationToken;
 
 use super::*;
-use crate::{Forward, Passed, Seat, Seats, Settings, core::storm::messages::answer, forward::NoOtherHub};
+use crate::{
+    ChangedSites, Forward, Passed, Refusal, Seat, Seats, Settings, SiteRules, core::storm::messages::answer,
+    forward::NoOtherHub,
+};
 
 fn door(sessions_max: usize) -> Door {
     running(Realtime::new(Settings::new(1, 1, sessions_max), Arc::new(NoOtherHub)))
@@ -468,4 +475,64 @@ async fn a_lost_hub_is_told_only_to_clients_whose_user_is_on_another_hub_too() {
     one.realtime.lost(3);
     assert!(anna.hear().await.1.contains(r#"42["gap",{"code":"hub_lost""#));
     assert!(!ben.hear().await.1.contains("hub_lost"));
+}
+
+/// Admits the user whose id is the token, and counts how often it is asked whether somebody may stay.
+#[derive(Default)]
+struct CountingRules {
+    checks: AtomicU64,
+    changed: Arc<parking_lot::Mutex<BTreeSet<Scope>>>,
+}
+
+impl SiteRules for CountingRules {
+    fn has_sites(&self) -> bool {
+        true
+    }
+
+    fn sign_on<'a>(
+        &'a self,
+        _: Scope,
+        token: &'a str,
+        _: Option<&'a str>,
+        _: IpAddr,
+    ) -> futures::future::BoxFuture<'a, Result<(u32, String), Refusal>> {
+        Box::pin(async move { Ok((token.parse().unwrap(), "Ann".to_owned())) })
+    }
+
+    fn may_stay(&self, _: Scope, _: u32, _: Option<&str>) -> Result<(), Refusal> {
+        self.checks.fetch_add(1, Ordering::Relaxed);
+        Ok(())
+    }
+
+    fn follow_changes(&self) -> ChangedSites {
+        let changed = self.changed.clone();
+        Box::new(move || Some(std::mem::take(&mut *changed.lock())))
+    }
+
+    fn may_send(&self, _: Scope, _: u32, _: u32, _: Option<IpAddr>) -> Result<(), Refusal> {
+        Ok(())
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_member_is_checked_once_and_then_only_when_their_site_changes() {
+    let door = door(64);
+    let rules = Arc::new(CountingRules::default());
+    door.realtime.serve_sites(Arc::<CountingRules>::downgrade(&rules));
+    let small = Scope([b'2'; 16]);
+    let large = Scope([b'3'; 16]);
+    for user in 1..=22 {
+        let site = if user <= 2 { small } else { large };
+        let (_, opened) = ask(&door, Method::GET, "EIO=4", String::new()).await;
+        let id = opened.split('"').nth(3).unwrap();
+        let client = Polling { door: &door, session: format!("EIO=4&sid={id}") };
+        client.say(&format!(r#"40/site,{{"site":"{}","token":"{user}"}}"#, site.site_id())).await;
+        client.next("40/site,").await;
+    }
+
+    for (changed, checks) in [(None, 22), (None, 0), (Some(small), 2)] {
+        rules.changed.lock().extend(changed);
+        sleep(Duration::from_secs(3)).await;
+        assert_eq!(rules.checks.swap(0, Ordering::Relaxed), checks);
+    }
 }

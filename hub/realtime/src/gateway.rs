@@ -113,6 +113,8 @@ struct State {
     members: Users,
     /// Sites with a client that has no list yet.
     stale_sites: BTreeSet<Scope>,
+    /// These members are checked once more, because a ban may have come while they were signing on.
+    new_members: Vec<ConnectionId>,
     ledger: Ledger<ReplyTo>,
     /// Clients that are not heard now, each with the token that ends its pause.
     paused: BTreeMap<ConnectionId, CancellationToken>,
@@ -526,14 +528,16 @@ impl Realtime {
     /// Ends leases and sessions that only take places, and counts, until shutdown. Then ends all sessions.
     pub async fn take_care(self: Arc<Self>, shutdown: CancellationToken) {
         let mut counted = None;
+        let mut changes = None;
         while !shutdown.is_cancelled() {
             let is_due = counted.is_none_or(|at| self.now() >= at + COUNT);
             if is_due {
-                self.check_members();
+                self.check_members(&mut changes);
             }
             let something = {
-                let state = self.state.lock();
+                let mut state = self.state.lock();
                 let something = state.sessions.count() > 0
+                    || changes.is_some()
                     || state.ledger.count() > 0
                     || state.users.any_lost()
                     || state.members.any_lost();
@@ -573,9 +577,7 @@ impl Realtime {
             overdue.extend(stale.into_iter().filter_map(|id| self.part(&mut state, id)));
         }
         if !is_open {
-            let all = state.sessions.iter().map(|(_, session)| session);
-            let outsiders = all.filter(|session| session.is_outsider(now, self.settings.connect_within));
-            overdue.extend(outsiders.map(|session| session.client.clone()));
+            overdue.extend(state.sessions.outsiders(now, self.settings.connect_within));
         }
         state.ledger.check(now);
         self.settle(state, Vec::new());

@@ -65,7 +65,7 @@ impl Session {
     }
 
     /// Whether it has no place on a server that is closed outside sites. A client has `patience` to sign on, or to read why it was put out.
-    pub fn is_outsider(&self, now: Duration, patience: Duration) -> bool {
+    fn is_outsider(&self, now: Duration, patience: Duration) -> bool {
         let is_idle = now >= self.outside_since + patience;
         address(&self.client).is_some() && !self.in_site && (self.is_in_use() || is_idle)
     }
@@ -81,6 +81,12 @@ pub struct Sessions {
     unnamed: BTreeSet<ConnectionId>,
     /// The sessions that began by polling, by Engine.IO's ids. Only these get further requests.
     sids: BTreeMap<String, ConnectionId>,
+    /// These sessions are in no site.
+    outside: BTreeSet<ConnectionId>,
+    /// These sessions had no WebSocket when they were last counted.
+    polling: BTreeSet<ConnectionId>,
+    /// The numbers of sessions of Engine.IO 3 and 4.
+    by_engine: [usize; 2],
     next: u64,
 }
 
@@ -100,7 +106,10 @@ impl Sessions {
         }
         if !is_websocket(&client) {
             self.sids.insert(client.id.to_string(), id);
+            self.polling.insert(id);
         }
+        self.outside.insert(id);
+        self.by_engine[usize::from(!engine3(&client))] += 1;
         let (elsewhere, in_site, follows) = (false, false, false);
         self.all.insert(
             id,
@@ -125,6 +134,9 @@ impl Sessions {
     pub fn remove(&mut self, id: ConnectionId) -> Option<Client> {
         self.unnamed.remove(&id);
         let client = self.all.remove(&id)?.client;
+        self.outside.remove(&id);
+        self.polling.remove(&id);
+        self.by_engine[usize::from(!engine3(&client))] -= 1;
         self.sids.remove(&client.id.to_string());
         Some(client)
     }
@@ -173,13 +185,17 @@ impl Sessions {
     /// A session begins to sign on. `false`: it is in a namespace already.
     pub fn enter_site(&mut self, id: ConnectionId) -> bool {
         let session = self.all.get_mut(&id).filter(|session| !session.is_in_use());
-        session.map(|session| session.in_site = true).is_some()
+        let Some(session) = session else { return false };
+        session.in_site = true;
+        self.outside.remove(&id);
+        true
     }
 
     /// A session was refused, or leaves its site at this time.
     pub fn leave_site(&mut self, id: ConnectionId, at: Option<Duration>) {
         if let Some(session) = self.all.get_mut(&id) {
             (session.in_site, session.outside_since) = (false, at.unwrap_or(session.outside_since));
+            self.outside.insert(id);
         }
     }
 
@@ -207,12 +223,23 @@ impl Sessions {
         self.all.iter().map(|(id, session)| (*id, session))
     }
 
-    /// How many there are by protocol and transport.
-    pub fn counts(&self) -> [[usize; 2]; 2] {
-        let mut counts = [[0; 2]; 2];
-        for session in self.all.values() {
-            let engine = usize::from(!engine3(&session.client));
-            counts[engine][usize::from(is_websocket(&session.client))] += 1;
+    /// Returns the clients that have no place on a server that is closed outside sites.
+    pub fn outsiders(&self, now: Duration, patience: Duration) -> Vec<Client> {
+        let outside = self.outside.iter().map(|id| &self.all[id]);
+        outside
+            .filter(|session| session.is_outsider(now, patience))
+            .map(|session| session.client.clone())
+            .collect()
+    }
+
+    /// Counts the sessions by protocol and transport. Only one that polls can have changed its transport.
+    pub fn counts(&mut self) -> [[usize; 2]; 2] {
+        self.polling.retain(|id| !is_websocket(&self.all[id].client));
+        let mut counts = self.by_engine.map(|all| [0, all]);
+        for id in &self.polling {
+            let [polling, websockets] = &mut counts[usize::from(!engine3(&self.all[id].client))];
+            *polling += 1;
+            *websockets -= 1;
         }
         counts
     }

@@ -1,9 +1,10 @@
 //! A site's rules for its Socket.IO clients: the same tokens, origins, bans and blocks as in its forums.
 
-use std::{net::IpAddr, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, net::IpAddr, sync::Arc, time::Duration};
 
 use data_encoding::HEXLOWER;
 use futures::future::BoxFuture;
+use loop_hub_consensus::log::AgreedLog;
 use loop_hub_gateway::{CallError, SiteCall, SiteError, SiteVisitor};
 use loop_proto::{
     ids::HubTime,
@@ -12,9 +13,9 @@ use loop_proto::{
 };
 use loop_raft_store::machine::{
     Exclusion, HubState,
-    sites::{Key, Kind, Value},
+    sites::{Key, Kind, Sites as SiteTable, Value},
 };
-use loop_realtime::{Refusal, SiteRules};
+use loop_realtime::{ChangedSites, Refusal, SiteRules};
 
 use super::{service::Sites, token};
 use crate::{
@@ -41,7 +42,7 @@ impl Rules {
     /// Decides by the state, unless that may be outdated.
     fn check(&self, rule: impl FnOnce(&HubState, HubTime) -> Result<(), Refusal>) -> Result<(), Refusal> {
         let log = &self.sites.0.log;
-        if log.freshness().current_ago().is_none_or(|ago| ago > STALE_AFTER) {
+        if is_stale(log) {
             return Err(Refusal::unavailable(CallError::NoLeader));
         }
         let now = log.now();
@@ -120,6 +121,16 @@ impl SiteRules for Rules {
         })
     }
 
+    fn follow_changes(&self) -> ChangedSites {
+        let log = self.sites.0.log.clone();
+        let mut seen: Option<SiteTable> = None;
+        Box::new(move || {
+            let now = log.read(|state| state.sites().clone());
+            let before = seen.replace(now.clone())?;
+            (!is_stale(&log)).then(|| sites_to_check(&before, &now))
+        })
+    }
+
     fn may_send(
         &self,
         site: Scope,
@@ -135,6 +146,20 @@ impl SiteRules for Rules {
             state.admit_direct(sender, &message, now).map_err(|denial| denied(&denial))
         })
     }
+}
+
+fn is_stale(log: &AgreedLog) -> bool {
+    log.freshness().current_ago().is_none_or(|ago| ago > STALE_AFTER)
+}
+
+/// Returns the sites in which an entry has changed that [`check_access`] or [`check_origin`] reads. A new identity shuts nobody out.
+fn sites_to_check(before: &SiteTable, now: &SiteTable) -> BTreeSet<Scope> {
+    let may_exclude = |key: &Key| match key.kind {
+        Kind::Site | Kind::Ban => true,
+        Kind::Identity => before.get(key).is_some(),
+        _ => false,
+    };
+    now.changed_since(before).filter(may_exclude).map(|key| key.scope).collect()
 }
 
 fn user_with_subject(state: &HubState, site: Scope, subject: [u8; 16]) -> Option<u32> {

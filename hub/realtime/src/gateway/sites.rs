@@ -13,7 +13,7 @@ use tokio::{task::yield_now, time::sleep};
 
 use super::{Realtime, Roster, State};
 use crate::{
-    admission::SiteRules,
+    admission::{ChangedSites, SiteRules},
     core::{
         name::UserName,
         pace::interval,
@@ -97,6 +97,7 @@ impl Realtime {
         }
         state.sessions.set_named(id, true);
         state.members.identify(id, person.key);
+        state.new_members.push(id);
         state.stale_sites.insert(site);
         self.changed(&mut state, Roster::Sites, Change::List);
         self.tell_all(state, &[id], &format!("{}{{\"sid\":\"{}\"}}", head('0', NAMESPACE), client.id));
@@ -119,13 +120,33 @@ impl Realtime {
         self.remove_member(&mut self.state.lock(), id)
     }
 
+    /// Returns the members who are new, or whose site has changed. `changes` holds a version of the hub's state, so it goes with the last member.
+    fn members_to_check(&self, changes: &mut Option<ChangedSites>) -> BTreeSet<ConnectionId> {
+        let has_members = self.state.lock().members.identified().next().is_some();
+        let sites = if has_members && let Ok(rules) = self.rules() {
+            changes.get_or_insert_with(|| rules.follow_changes())()
+        } else {
+            *changes = None;
+            None
+        };
+
+        let mut state = self.state.lock();
+        let mut due: BTreeSet<ConnectionId> = state.new_members.drain(..).collect();
+        let Some(sites) = sites else { return state.members.identified().collect() };
+        for key in sites.into_iter().flat_map(|site| site::keys(&state.members, site, None)) {
+            due.extend(state.members.here(&key));
+        }
+        due
+    }
+
     /// Puts out whoever may not stay: after a ban, an erasure, another list of origins, or the site's removal.
-    pub(super) fn check_members(&self) {
+    pub(super) fn check_members(&self, changes: &mut Option<ChangedSites>) {
+        let due = self.members_to_check(changes);
         let members: Vec<(ConnectionId, UserName, Client)> = {
             let state = self.state.lock();
             let member =
                 |id| Some((id, state.members.name(id)?.clone(), state.sessions.get(id)?.client.clone()));
-            state.members.identified().filter_map(member).collect()
+            due.into_iter().filter_map(member).collect()
         };
         let rules = self.rules();
         for (id, key, client) in members {
