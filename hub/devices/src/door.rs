@@ -30,6 +30,7 @@ use crate::{
     circle::{CIRCLE_QUERY, INVITATION_PATH, Join, Notice, OPEN_QUERY, ProvenBan, Roster},
     core::{Card, Change, Device, DeviceId, Limits, to_hex},
     links::{BANNED, Entered, Links, sentence, text, undelivered},
+    roster::RosterUpdate,
     wire::{Frame, FromHub, Kind, MESSAGE_BYTES_MAX, ToHub, is_signed, to_sign},
 };
 
@@ -118,7 +119,7 @@ pub struct Door {
     circle: Arc<Links>,
     is_open: bool,
     registry: Option<Arc<dyn Registry>>,
-    roster: watch::Sender<Arc<Roster>>,
+    roster: watch::Sender<RosterUpdate>,
     shutdown: CancellationToken,
 }
 
@@ -128,7 +129,7 @@ impl Door {
         let links = Arc::new(Links::new(settings.limits.clone(), settings.relay_bytes_max));
         // Strangers cannot use up the circle's room in the relay.
         let circle = Arc::new(Links::of_circle(settings.limits.clone(), settings.relay_bytes_max));
-        let roster = watch::Sender::new(Arc::default());
+        let roster = watch::Sender::new(RosterUpdate::default());
         Self { settings, links, circle, is_open: true, registry: None, roster, shutdown }
     }
 
@@ -176,11 +177,11 @@ impl Door {
         // Under the channel's lock, so that no older roster overtakes a newer one.
         self.roster.send_if_modified(|known| {
             let roster = registry.roster();
-            let is_new = !Arc::ptr_eq(known, &roster);
+            let is_new = !Arc::ptr_eq(&known.roster, &roster);
             if is_new {
                 self.links.enforce(roster.clone());
                 self.circle.enforce(roster.clone());
-                *known = roster;
+                known.advance(roster);
             }
             is_new
         });
@@ -317,7 +318,7 @@ impl Door {
             return Err("the proof is not this device's");
         }
         self.refresh();
-        if self.roster.borrow().devices.get(&id).is_some_and(|standing| standing.is_banned) {
+        if self.roster.borrow().roster.devices.get(&id).is_some_and(|standing| standing.is_banned) {
             return Err(BANNED);
         }
         if let Some((code, bans)) = as_member {
@@ -410,7 +411,7 @@ impl Drop for Listed {
 /// What a device has been told of the roster.
 struct Told {
     entrance: Entrance,
-    newest: watch::Receiver<Arc<Roster>>,
+    newest: watch::Receiver<RosterUpdate>,
     roster: Arc<Roster>,
 }
 
@@ -418,7 +419,7 @@ impl Told {
     async fn update<S: Stream>(&mut self, socket: &mut WebSocketStream<S>) -> Option<()> {
         let newest = self.newest.borrow_and_update().clone();
         let notices = newest.notices_since(&self.roster, self.entrance == Entrance::Circle);
-        self.roster = newest;
+        self.roster = newest.roster;
         self.notify(socket, &notices).await
     }
 

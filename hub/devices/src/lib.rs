@@ -9,6 +9,7 @@
 pub mod core;
 mod door;
 mod links;
+mod roster;
 
 pub use door::{Door, Group, Random, Registry, Settings};
 pub use loop_device_proto::{addresses, circle, name_of_32_bytes, wire};
