@@ -21,6 +21,9 @@ pub struct NameHolders(Vec<(u32, Option<u32>)>);
 impl NameHolders {
     /// Notes that `author` uses the name in `message`.
     pub fn add(&mut self, author: Option<u32>, message: u32) {
+        if self.0.get(NAME_HOLDERS_MAX - 1).is_some_and(|(last, _)| *last < message) {
+            return;
+        }
         match self.0.iter_mut().find(|(_, known)| *known == author) {
             Some((first, _)) => *first = message.min(*first),
             None => self.0.push((message, author)),

@@ -3,8 +3,11 @@
 //! An ordinary index lists the messages by their exact name, its *spelling*. A table lists each forum's spellings with their look,
 //! which SQL cannot compute: triggers add them without one, also under an earlier release, and the writer fills it in. A spelling
 //! without a look is a candidate for every name, so no answer depends on how far the writer is.
+//!
+//! Only the first ten authors of a name matter, but the index is not in that order. So a scan from the forum's first message takes turns
+//! with it, and whichever ends first gives the answer. The more common a name is, the sooner the scan ends.
 
-use loop_atomjump::look_of_name;
+use loop_atomjump::{NAME_HOLDERS_MAX, look_of_name};
 use loop_proto::v1;
 use rusqlite::{Connection, TransactionBehavior, params};
 
@@ -12,6 +15,9 @@ use super::rows;
 
 /// Looks that one transaction fills in. Writes wait for them.
 const FILLED_MAX: usize = 4096;
+/// After so many authors of one spelling, the scan reads so many messages. Both take a similar time.
+const AUTHORS_IN_A_TURN: usize = 32;
+const MESSAGES_IN_A_TURN: usize = 64;
 
 /// An earlier release keeps all of this current, so it is no new version of the tables. A release that changes [`look_of_name`] must
 /// clear the looks.
@@ -40,6 +46,10 @@ SELECT ifnull(int_author_id, 0), int_ssshout_id FROM tbl_ssshout INDEXED BY sssh
 WHERE int_layer_id = ?1 AND var_username = ?2 AND ifnull(int_author_id, 0) >= ?3 AND enm_active = 'true'
     AND (date_when_shouted, int_ssshout_id) < (?4, ?5)
 ORDER BY ifnull(int_author_id, 0), int_ssshout_id";
+const MESSAGES_AFTER: &str = "
+SELECT int_ssshout_id, ifnull(int_author_id, 0),
+    ifnull(var_username = ?2 AND enm_active = 'true' AND (date_when_shouted, int_ssshout_id) < (?4, ?5), 0)
+FROM tbl_ssshout WHERE int_layer_id = ?1 AND int_ssshout_id > ?3 ORDER BY int_ssshout_id";
 
 /// Which holders are looked for.
 pub struct HolderQuery<'a> {
@@ -95,7 +105,46 @@ pub fn fill(connection: &Connection) -> rusqlite::Result<usize> {
     Ok(spellings.len())
 }
 
-/// Each author of each wanted spelling, with their first message. `None`: they are too many.
+/// Reads a forum's messages by id, to find the first authors of one spelling.
+#[derive(Default)]
+struct Scan {
+    after: u32,
+    holders: Vec<v1::NameHolder>,
+}
+
+impl Scan {
+    /// Reads some more messages, and returns whether it has all authors that matter.
+    fn advance(
+        &mut self,
+        connection: &Connection,
+        query: &HolderQuery<'_>,
+        name: &str,
+    ) -> rusqlite::Result<bool> {
+        let (before_s, before_id) = query.before;
+        let mut statement = connection.prepare_cached(MESSAGES_AFTER)?;
+        let mut messages =
+            statement.query(params![query.forum, name, self.after, rows::signed(before_s), before_id])?;
+        for _ in 0..MESSAGES_IN_A_TURN {
+            let Some(row) = messages.next()? else { return Ok(true) };
+            self.after = row.get(0)?;
+            let author_id: u32 = row.get(1)?;
+            let counts = row.get::<_, bool>(2)? && !(query.is_outdated)(self.after);
+            if counts && self.holders.iter().all(|holder| holder.author_id != author_id) {
+                self.holders.push(v1::NameHolder {
+                    first_message: self.after,
+                    author_id,
+                    name: name.to_owned(),
+                });
+            }
+            if self.holders.len() == NAME_HOLDERS_MAX {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+}
+
+/// Returns at least the first ten authors of each wanted spelling, with their first messages. `None`: they are too many.
 pub fn holders(
     connection: &Connection,
     query: &HolderQuery<'_>,
@@ -105,12 +154,15 @@ pub fn holders(
     let mut messages = connection.prepare_cached(MESSAGES_FROM_AUTHOR)?;
     let (forum, (before_s, before_id)) = (query.forum, query.before);
 
-    let mut holders = Vec::new();
+    let mut holders: Vec<v1::NameHolder> = Vec::new();
+    let mut authors_seen = 0;
     for name in spellings.query_map(params![forum, query.look], |row| row.get::<_, String>(0))? {
         let (name, mut next_author) = (name?, 0_i64);
         if !query.wants(&name) {
             continue;
         }
+        let earlier = holders.len();
+        let mut scan = Scan::default();
         // One seek for each author, past all of their later messages.
         loop {
             let found = messages
@@ -119,11 +171,20 @@ pub fn holders(
                 })?
                 .find(|found| !found.as_ref().is_ok_and(|(_, id)| (query.is_outdated)(*id)));
             let Some((author_id, first_message)) = found.transpose()? else { break };
-            if holders.len() == query.holders_max {
+            if authors_seen == query.holders_max {
                 return Ok(None);
             }
+            authors_seen += 1;
             holders.push(v1::NameHolder { first_message, author_id, name: name.clone() });
             next_author = i64::from(author_id) + 1;
+
+            if (holders.len() - earlier).is_multiple_of(AUTHORS_IN_A_TURN)
+                && scan.advance(connection, query, &name)?
+            {
+                holders.truncate(earlier);
+                holders.append(&mut scan.holders);
+                break;
+            }
         }
     }
     Ok(Some(holders))
@@ -220,5 +281,27 @@ mod tests {
         };
         assert_eq!(steps(0), steps(5000));
         assert!(steps(0).iter().all(|steps| *steps > 0));
+    }
+
+    #[test]
+    fn a_name_with_ten_times_the_authors_takes_as_many_steps() {
+        let steps = |authors: u32| {
+            let mut connection = database();
+            // The first authors have the highest ids, and each writes twice.
+            let message = |id| by(id, FORUM, if id < 100 { "Bob" } else { "Ann" }, 9000 - id / 2);
+            let mut changes: Vec<_> = (1..100 + 2 * authors).map(message).collect();
+            changes.push(Change::MessageHidden(v1::MessageHidden {
+                id: 100,
+                forum_id: FORUM,
+                finished: false,
+            }));
+            write_group(&mut connection, &changes, 1).unwrap();
+
+            let first = [101, 102, 104, 106, 108, 110, 112, 114, 116, 118].map(|id| (id, 9000 - id / 2));
+            assert_eq!(found(&connection, "Ann", u32::MAX), first);
+            let steps = |sql| connection.prepare_cached(sql).unwrap().get_status(StatementStatus::VmStep);
+            [MESSAGES_FROM_AUTHOR, MESSAGES_AFTER].map(steps)
+        };
+        assert_eq!(steps(100), steps(1000));
     }
 }
