@@ -29,6 +29,10 @@ use crate::{access::Grant, calls::Calls, windows::Walk};
 const TICK_S_MAX: u64 = 60;
 /// How often the peers of a forum are asked for old messages of which the hubs have no fingerprints.
 const ASK_PEERS_EVERY: Duration = Duration::from_secs(600);
+/// On average, the leader looks at so many of a large site's forums in a second.
+const FORUMS_PER_S: u64 = 100;
+/// For that, a message may stay longer by one part in so many of its retention.
+const LATENESS_PARTS: u32 = 1000;
 
 /// The time before which messages have expired; 0: none have. `seen_ago_s` gives the time since which the hubs have seen an age pass, and
 /// `confirmed_s` is a date that has surely come.
@@ -48,10 +52,13 @@ fn expired_soon_before_s(state: &HubState, retention: v1::Retention, ahead_s: u6
 }
 
 /// Moves the log's time on if a message waits for that: without commands it only does so with the leader's next tick.
-async fn hasten(calls: &Calls, sites: &Sites) {
+async fn hasten(calls: &Calls, sites: &Sites, due: &[Scope]) {
     let now_s = calls.log.now().seconds();
     let ahead_s = calls.log.read(|state| now_s.saturating_sub(state.seen_ago(0).seconds()));
-    for scope in sites.retaining().take_while(|_| (1..=TICK_S_MAX).contains(&ahead_s)) {
+    if !(1..=TICK_S_MAX).contains(&ahead_s) {
+        return;
+    }
+    for &scope in due {
         let (retention, forums) = (sites.retention(scope), forums_of(sites, scope));
         for portion in forums.chunks(PORTION) {
             let is_waiting = calls.log.read(|state| {
@@ -82,16 +89,37 @@ pub(crate) fn forums_of(sites: &Sites, scope: Scope) -> Vec<ForumKey> {
 pub(super) struct Expiry {
     /// When the peers of a forum last had no expired message.
     asked_at: BTreeMap<ForumId, Instant>,
+    /// Large sites are skipped until this time, unless their retention changes.
+    pauses: BTreeMap<Scope, (v1::Retention, Instant)>,
 }
 
 impl Expiry {
+    /// Returns whether this pass goes through a site with so many forums. If so, the site's next pause begins.
+    fn take_turn(&mut self, site: Scope, retention: v1::Retention, forums: u64, now: Instant) -> bool {
+        if self.pauses.get(&site).is_some_and(|(known, until)| *known == retention && now < *until) {
+            return false;
+        }
+        let pause_s = (forums / FORUMS_PER_S).min(u64::from(retention.seconds / LATENESS_PARTS));
+        if pause_s > 0 && retention.decays_at_s == 0 {
+            self.pauses.insert(site, (retention, now + Duration::from_secs(pause_s)));
+        }
+        true
+    }
+
     /// Deletes the messages that have expired. Fingerprints say which these are, so mostly no peer is needed.
     pub async fn enforce(&mut self, calls: &Calls) {
         self.asked_at.retain(|_, at| at.elapsed() < ASK_PEERS_EVERY);
         let sites = calls.log.read(|state| state.sites().clone());
-        hasten(calls, &sites).await;
+        let now = Instant::now();
+        self.pauses.retain(|_, (_, until)| now < *until);
+        let mut due: Vec<Scope> = sites.retaining().collect();
+        due.retain(|site| {
+            self.take_turn(*site, sites.retention(*site), sites.usage(*site, Kind::Forum).0, now)
+        });
+
+        hasten(calls, &sites, &due).await;
         let (mut looked_at, mut inboxes) = (0_usize, BTreeSet::new());
-        for scope in sites.retaining() {
+        for scope in due {
             let before_s = calls.log.read(|state| expired_before_s(state, sites.retention(scope)));
             if before_s == 0 {
                 continue;
@@ -153,5 +181,22 @@ mod tests {
             [cutoff(0, 0), cutoff(60, 0), cutoff(0, 1001), cutoff(0, 990), cutoff(60, 990), cutoff(60, 500)],
             [0, 940, 0, 990, 990, 940]
         );
+    }
+
+    #[test]
+    fn a_site_with_ten_times_the_forums_has_a_tenth_of_the_passes() {
+        const MONTH_S: u32 = 30 * 86_400;
+        let site = Scope([b'1'; 16]);
+        let start = Instant::now();
+        let keeping = |seconds| v1::Retention { seconds, decays_at_s: 0 };
+        for (forums, seconds, expected) in
+            [(10, MONTH_S, 1000), (1000, MONTH_S, 100), (10_000, MONTH_S, 10), (10_000, 2000, 500)]
+        {
+            let mut expiry = Expiry::default();
+            let times = (0..1000).map(|second| start + Duration::from_secs(second));
+            let passes = times.filter(|now| expiry.take_turn(site, keeping(seconds), forums, *now)).count();
+            assert_eq!(passes, expected);
+            assert!(expiry.take_turn(site, keeping(60), forums, start), "a new retention applies at once");
+        }
     }
 }
