@@ -530,6 +530,6 @@ fn facts_appended(state: &mut HubState, record: &Record, facts: &FactsBody, prop
             at: state.elapsed_time(),
             receipt: facts.receipt.clone().unwrap_or_default(),
         };
-        state.receipts.answer(task.request_id, answer);
+        state.receipts.answer(task.request_id, &answer);
     }
 }

@@ -118,7 +118,7 @@ impl HubState {
             return Err("an open task is in no forum's list");
         }
         for record in self.open_tasks() {
-            let seen = record.task().and_then(|task| self.receipts.request(task.request_id));
+            let seen = record.task().and_then(|task| self.receipts.get(task.request_id));
             if seen.is_none_or(|seen| seen.task != record.id || seen.answer.is_some()) {
                 return Err("an open task's request is not remembered as open");
             }

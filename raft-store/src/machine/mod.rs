@@ -7,6 +7,7 @@
 mod access;
 pub mod accounts;
 mod admission;
+mod answered;
 mod archive;
 pub mod aside;
 pub mod attendance;

@@ -3,74 +3,71 @@
 //! Owns two windows of memory: clients' requests, kept while their task is open and for a while after its answer, and
 //! hubs' own proposals, kept for a hub's retries. Never knows what a request asks.
 
-use std::sync::Arc;
+use loop_proto::ids::{ForumId, HubTime, MessageId, RequestId, TaskId};
 
-use loop_proto::{
-    ids::{ForumId, HubTime, MessageId, PeerId, RequestId, TaskId},
-    v1,
-};
-
+pub use super::answered::{SeenAnswer, SeenRequest};
 use super::{
+    answered::{AnsweredQueue, Entry, follows_task},
     bounds::Bounds,
     packed::PackedMap,
     proposals::{Proposal, ProposalOutcome, Proposals},
-    queue::SharedQueue,
     shared::SharedMap,
 };
 
-/// What a remembered request costs in memory besides its receipt's text: three indexes' entries.
+/// What a remembered request counts towards its quota besides its receipt's text. All releases must agree on this number.
 const RECEIPT_OVERHEAD_BYTES: u64 = 200;
 
-/// A client's request that became a task.
-#[derive(Clone, PartialEq)]
-pub struct SeenRequest {
-    /// The task it became.
-    pub task: TaskId,
-    /// The task's forum.
-    pub forum: ForumId,
-    /// The message id it was given.
-    pub message: Option<MessageId>,
-    /// How it was answered; `None` while it is open.
-    pub answer: Option<SeenAnswer>,
-}
-
-/// The answer that won.
-#[derive(Clone, PartialEq)]
-pub struct SeenAnswer {
-    /// Who executed the task; for a drafted write, the primary that would have.
-    pub peer: PeerId,
-    /// The record that closed it.
-    pub record: TaskId,
-    /// The proposal that carried the answer.
-    pub proposal: RequestId,
-    /// When it was committed, in the log's time without its jumps.
-    pub at: HubTime,
-    /// What the client is told.
-    pub receipt: Arc<v1::Receipt>,
-}
-
 /// Both windows.
-#[derive(Clone, Default, PartialEq)]
+#[derive(Clone, Default)]
 pub struct Receipts {
-    requests: SharedMap<RequestId, SeenRequest>,
-    // Answered requests, in the order of their answers; the next to be forgotten first.
-    answered: SharedQueue<(HubTime, RequestId)>,
-    // The same by task, for late answers.
-    by_task: PackedMap<TaskId, RequestId>,
+    /// Each request's number in `answered`. Open requests are listed too, for the samples, but their numbers mean nothing.
+    numbers: SharedMap<RequestId, u32>,
+    open: PackedMap<RequestId, SeenRequest>,
+    answered: AnsweredQueue,
+    /// The numbers of those answers that do not directly follow their tasks. The others are found by a binary search.
+    by_task: PackedMap<TaskId, u32>,
     answered_bytes: u64,
     proposals: Proposals,
 }
 
+/// The other fields follow from these.
+impl PartialEq for Receipts {
+    fn eq(&self, other: &Self) -> bool {
+        self.open == other.open && self.answered == other.answered && self.proposals == other.proposals
+    }
+}
+
 impl Receipts {
-    /// The client's request of that id, if it is open or inside the window.
+    /// The client's request of that id, if it is open or inside the window. It stays unpacked in memory, with its neighbours.
     pub fn request(&self, id: RequestId) -> Option<&SeenRequest> {
-        self.requests.get(&id)
+        self.open.get(&id).or_else(|| self.answered.get_ref(*self.numbers.get(&id)?))
     }
 
-    /// How a task was answered, if that is inside the window.
+    /// How a task was answered, if that is inside the window. The answer stays unpacked in memory, with its neighbours.
     pub fn answer_of(&self, task: TaskId) -> Option<(&SeenRequest, &SeenAnswer)> {
-        let seen = self.requests.get(self.by_task.get(&task)?)?;
+        let seen = self.answered.get_ref(self.number_of(task)?)?;
         Some((seen, seen.answer.as_ref()?))
+    }
+
+    /// Returns whether the client's request is open or inside the window.
+    pub(super) fn contains(&self, id: RequestId) -> bool {
+        self.numbers.get(&id).is_some()
+    }
+
+    /// Returns a copy of the client's request, if it is open or inside the window.
+    pub(super) fn get(&self, id: RequestId) -> Option<SeenRequest> {
+        let number = *self.numbers.get(&id)?;
+        self.open.get(&id).cloned().or_else(|| self.answered.get(number).map(Entry::into_request))
+    }
+
+    /// Returns a copy of the answer to a task of this forum, if it is inside the window.
+    pub(super) fn get_answer(&self, forum: ForumId, task: TaskId) -> Option<SeenAnswer> {
+        let entry = self.answered.get(self.number_of(task)?)?;
+        (entry.seen.forum == forum).then_some(entry.answer)
+    }
+
+    fn number_of(&self, task: TaskId) -> Option<u32> {
+        self.by_task.get(&task).copied().or_else(|| self.answered.find_next_answer(task))
     }
 
     /// The outcome of the proposal with that id, if it is inside the window.
@@ -83,7 +80,7 @@ impl Receipts {
         self.answered.len()
     }
 
-    /// What remembered receipts cost, bytes.
+    /// What remembered receipts count towards their quota, bytes.
     pub fn answered_bytes(&self) -> u64 {
         self.answered_bytes
     }
@@ -94,16 +91,13 @@ impl Receipts {
     }
 
     /// Some of the clients' requests, open ones too, others in each round.
-    pub(super) fn sample(&self, round: u64) -> impl Iterator<Item = (RequestId, &SeenRequest)> {
-        self.requests.sample(round).map(|(id, seen)| (*id, seen))
+    pub(super) fn sample(&self, round: u64) -> impl Iterator<Item = (RequestId, SeenRequest)> {
+        self.numbers.sample(round).filter_map(|(id, _)| Some((*id, self.get(*id)?)))
     }
 
     /// Answered requests, next to be forgotten first.
-    pub(super) fn answered(&self) -> impl Iterator<Item = (RequestId, &SeenRequest, &SeenAnswer)> {
-        self.answered.iter_from(0).filter_map(|(_, id)| {
-            let seen = self.requests.get(id)?;
-            Some((*id, seen, seen.answer.as_ref()?))
-        })
+    pub(super) fn answered(&self) -> impl Iterator<Item = (RequestId, SeenRequest, SeenAnswer)> {
+        self.answered.iter().map(|entry| (entry.id, entry.seen, entry.answer))
     }
 
     /// Proposals, next to be forgotten first.
@@ -112,22 +106,25 @@ impl Receipts {
     }
 
     pub(super) fn open(&mut self, id: RequestId, task: TaskId, forum: ForumId, message: Option<MessageId>) {
-        self.requests.insert(id, SeenRequest { task, forum, message, answer: None });
+        self.numbers.insert(id, 0);
+        self.open.insert(id, SeenRequest { task, forum, message, answer: None });
     }
 
     /// The request will never be answered: it is as if it had not been sent.
     pub(super) fn withdraw(&mut self, id: RequestId) {
-        if self.requests.get(&id).is_some_and(|seen| seen.answer.is_none()) {
-            self.requests.remove(&id);
+        if self.open.remove(&id).is_some() {
+            self.numbers.remove(&id);
         }
     }
 
-    pub(super) fn answer(&mut self, id: RequestId, answer: SeenAnswer) {
-        let Some(seen) = self.requests.get_mut(&id) else { return };
-        self.answered_bytes += bytes(&answer);
-        self.by_task.insert(seen.task, id);
-        self.answered.push((answer.at, id));
-        seen.answer = Some(answer);
+    pub(super) fn answer(&mut self, id: RequestId, answer: &SeenAnswer) {
+        let Some(seen) = self.open.remove(&id) else { return };
+        let number = self.answered.push(id, &seen, answer);
+        self.numbers.insert(id, number);
+        if !follows_task(&seen, answer) {
+            self.by_task.insert(seen.task, number);
+        }
+        self.answered_bytes += bytes(answer);
     }
 
     /// Remembers a proposal that is not remembered.
@@ -140,14 +137,13 @@ impl Receipts {
     pub(super) fn answered_due(&self, now: HubTime, bounds: &Bounds, lapsed_max: usize) -> usize {
         let (mut kept, mut bytes_kept) = (self.answered.len() as u64, self.answered_bytes);
         let mut due = 0;
-        for (at, id) in self.answered.iter_from(0) {
+        for Entry { answer, .. } in self.answered.iter() {
             let over = kept > bounds.receipts_max || bytes_kept > bounds.receipts_bytes_max;
-            let lapsed = at.0.saturating_add(bounds.receipt_age_ms) <= now.0;
+            let lapsed = answer.at.0.saturating_add(bounds.receipt_age_ms) <= now.0;
             if !over && (!lapsed || due >= lapsed_max) {
                 break;
             }
-            let answer = self.requests.get(id).and_then(|seen| seen.answer.as_ref());
-            bytes_kept -= answer.map_or(0, bytes);
+            bytes_kept -= bytes(&answer);
             kept -= 1;
             due += 1;
         }
@@ -157,7 +153,7 @@ impl Receipts {
     /// How old the oldest answer is that is remembered, milliseconds, where it is younger than it should be: others had to go for lack
     /// of room.
     pub(super) fn cut_short(&self, now: HubTime, bounds: &Bounds) -> Option<u64> {
-        let (oldest, _) = self.answered.get(0)?;
+        let oldest = self.answered.iter().next()?.answer.at;
         let age_ms = now.0.saturating_sub(oldest.0);
         let is_full = self.answered.len() as u64 >= bounds.receipts_max
             || self.answered_bytes + 8 * RECEIPT_OVERHEAD_BYTES > bounds.receipts_bytes_max;
@@ -175,11 +171,10 @@ impl Receipts {
     /// Forgets the `count` oldest answered requests.
     pub(super) fn forget_answered(&mut self, count: usize) {
         for _ in 0..count {
-            let Some((_, id)) = self.answered.get(0).copied() else { return };
-            self.answered.drop_first();
-            let Some(seen) = self.requests.remove(&id) else { continue };
-            self.by_task.remove(&seen.task);
-            self.answered_bytes -= seen.answer.as_ref().map_or(0, bytes);
+            let Some(oldest) = self.answered.pop() else { return };
+            self.numbers.remove(&oldest.id);
+            self.by_task.remove(&oldest.seen.task);
+            self.answered_bytes -= bytes(&oldest.answer);
         }
     }
 
@@ -189,16 +184,31 @@ impl Receipts {
     }
 
     pub(super) fn check(&self, open: usize) -> Result<(), &'static str> {
-        if self.requests.len() != self.answered.len() + open {
+        if self.open.len() != open || self.numbers.len() != self.answered.len() + open {
             return Err("a request is neither open nor answered");
         }
-        if self.by_task.len() != self.answered.len() || self.answered().count() != self.answered.len() {
+
+        let mut previous_record = None;
+        let mut indexed_by_task = 0;
+        let mut total_bytes = 0;
+        for (position, Entry { id, seen, answer }) in self.answered.iter().enumerate() {
+            let number = self.answered.number_at(position);
+            let by_task = (!follows_task(&seen, &answer)).then_some(&number);
+            if self.numbers.get(&id) != Some(&number) || self.by_task.get(&seen.task) != by_task {
+                return Err("the index of answered requests is wrong");
+            }
+            if previous_record >= Some(answer.record) {
+                return Err("answers are out of order");
+            }
+            previous_record = Some(answer.record);
+            indexed_by_task += usize::from(by_task.is_some());
+            total_bytes += bytes(&answer);
+        }
+
+        if indexed_by_task != self.by_task.len() {
             return Err("the index of answered requests is wrong");
         }
-        if !self.answered().zip(self.answered().skip(1)).all(|(a, b)| a.2.record < b.2.record) {
-            return Err("answers are out of order");
-        }
-        if self.answered().map(|(_, _, answer)| bytes(answer)).sum::<u64>() != self.answered_bytes {
+        if total_bytes != self.answered_bytes {
             return Err("the receipts' bytes are miscounted");
         }
         if !self.proposals.is_whole() {
@@ -216,6 +226,10 @@ fn bytes(answer: &SeenAnswer) -> u64 {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
+    use loop_proto::ids::PeerId;
+
     use super::*;
 
     #[test]
@@ -228,7 +242,8 @@ mod tests {
             receipts.open(id, task, ForumId::new(1).unwrap(), None);
             let at = HubTime(100 * u64::from(n));
             let peer = PeerId::new(1).unwrap();
-            receipts.answer(id, SeenAnswer { peer, record: task, proposal: id, at, receipt: Arc::default() });
+            receipts
+                .answer(id, &SeenAnswer { peer, record: task, proposal: id, at, receipt: Arc::default() });
         }
         assert_eq!(receipts.cut_short(HubTime(500), &bounds), Some(400));
         assert_eq!(receipts.cut_short(HubTime(1_100), &bounds), None, "it is as old as it should become");

@@ -535,7 +535,20 @@ impl HubState {
         self.tasks.open_tasks()
     }
 
+    /// Returns whether a client's request is open, or its answer is still remembered.
+    #[doc(hidden)]
+    pub fn has_request(&self, id: RequestId) -> bool {
+        self.receipts.contains(id)
+    }
+
+    /// Returns the answer to a client's request, if it is still remembered.
+    #[doc(hidden)]
+    pub fn receipt(&self, id: RequestId) -> Option<v1::Receipt> {
+        Some(Arc::unwrap_or_clone(self.receipts.get(id)?.answer?.receipt))
+    }
+
     /// What became of a client's request, if its task is open or its answer is inside the window.
+    /// Hubs do not call this, because the answer and its neighbours then stay unpacked in memory.
     pub fn request(&self, id: RequestId) -> Option<(TaskId, Option<MessageId>, Option<&v1::Receipt>)> {
         let seen = self.receipts.request(id)?;
         Some((seen.task, seen.message, seen.answer.as_ref().map(|answer| answer.receipt.as_ref())))

@@ -44,7 +44,7 @@ impl Calls {
         deadline: Instant,
     ) -> Result<v1::TaskAppended, ProposeError> {
         let id = write.id;
-        if self.log.read(|state| state.request(id).is_some()) {
+        if self.log.read(|state| state.has_request(id)) {
             return self.propose_task(id, Task::Append(write.task), sender, deadline).await;
         }
         let drafted = self.draft_when_ready(&mut write, deadline).await;

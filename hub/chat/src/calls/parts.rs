@@ -67,7 +67,7 @@ impl Calls {
 
     /// Returns whether an earlier attempt has put this write into the log.
     pub(super) fn is_retry(&self, write: &Write) -> bool {
-        self.log.read(|state| state.request(write.request_id).is_some())
+        self.log.read(|state| state.has_request(write.request_id))
     }
 
     /// A forum's messages above an id, as far as they can be had while its peers are away.

@@ -57,7 +57,7 @@ impl Calls {
         self.await_earlier_tasks(post.forum, until).await;
 
         for attempt in 0..DRAFTS_MAX {
-            if self.log.read(|state| state.request(post.id).is_some()) {
+            if self.log.read(|state| state.has_request(post.id)) {
                 break;
             }
             let Some(mut drafted) = self.draft_until(&mut post, until).await else { break };

@@ -122,10 +122,7 @@ impl Calls {
     }
 
     fn receipt_of(&self, write: &Write) -> Option<v1::Receipt> {
-        self.log.read(|state| {
-            let (_, _, receipt) = state.request(write.request_id)?;
-            receipt.filter(|_| state.level() >= level::OUTBOX).cloned()
-        })
+        self.log.read(|state| state.receipt(write.request_id).filter(|_| state.level() >= level::OUTBOX))
     }
 
     /// Deletes a message or hides a typing notice. Like AtomJump, it also succeeds if that changes nothing.

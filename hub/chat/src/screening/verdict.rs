@@ -132,7 +132,7 @@ impl<'a> Screening<'a> {
 
     /// Decides on a write. In a site, it also sets how a post is addressed, and keeps a signed-on author to the session's name.
     pub(crate) fn screen(&self, write: &mut Write, pressure: &Pressure) -> Result<Verdict, Denial> {
-        let is_new = self.state.request(write.request_id).is_none();
+        let is_new = !self.state.has_request(write.request_id);
         let Some(post) = write.post().filter(|_| is_new) else { return Ok(Verdict::Publish(None)) };
         if post.says_nothing() {
             return Ok(self.withdrawal(write));

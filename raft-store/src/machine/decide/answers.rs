@@ -66,8 +66,7 @@ pub(super) fn answer_task(state: &HubState, proposal: RequestId, command: Answer
 
 /// An answer to a task that is not open: a retry of the answer that won, one that came too late, or nonsense.
 fn answer_again(state: &HubState, proposal: RequestId, command: &AnswerTask) -> Decided {
-    let won = state.receipts.answer_of(command.task).filter(|(seen, _)| seen.forum == command.forum);
-    if let Some((_, answer)) = won {
+    if let Some(answer) = state.receipts.get_answer(command.forum, command.task) {
         if answer.proposal == proposal {
             return Ok(Decision::unchanged(task_answered(answer.record.get())));
         }

@@ -278,7 +278,7 @@ fn hold(
     mut message: v1::HeldMessage,
 ) -> Decided {
     if state.sites.get(&Key { scope, kind: Kind::Held, id: request.0 }).is_some()
-        || state.request(request).is_some()
+        || state.has_request(request)
     {
         return Ok(Decision::done(Vec::new()));
     }

@@ -51,7 +51,7 @@ pub(super) fn appended_before(
     forum: ForumId,
 ) -> Result<Option<v1::TaskAppended>, v1::Rejection> {
     known_forum(state, forum)?;
-    let seen = state.receipts.request(request).filter(|_| !breakage::is_on(Breakage::DuplicateOnResend));
+    let seen = state.receipts.get(request).filter(|_| !breakage::is_on(Breakage::DuplicateOnResend));
     let Some(seen) = seen else { return Ok(None) };
     // The forum it was answered in may have been closed since, and opened anew: it is answered all the same.
     if seen.forum != forum && state.forum(seen.forum).is_some() {

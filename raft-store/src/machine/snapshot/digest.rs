@@ -70,7 +70,7 @@ pub fn digest(state: &HubState, index: u64) -> u32 {
     }
     state.sessions.sample(round).for_each(|session| sum.frame(&Frame::Session(session)));
     for (id, seen) in state.receipts.sample(round) {
-        match &seen.answer {
+        match seen.answer.clone() {
             Some(answer) => sum.frame(&Frame::Answered(id, seen, answer)),
             None => sum.number(seen.task.get()),
         }

@@ -52,7 +52,7 @@ pub(super) enum Frame<'a> {
     Invitation(&'a Invitation),
     Record(&'a Record),
     Open(OpenFrame),
-    Answered(RequestId, &'a SeenRequest, &'a SeenAnswer),
+    Answered(RequestId, SeenRequest, SeenAnswer),
     Proposal(HubTime, RequestId, ProposalOutcome),
     Session(&'a Session),
     OpenMessage(MessageId, &'a OpenMessage, bool),

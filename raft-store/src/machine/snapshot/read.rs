@@ -449,7 +449,7 @@ fn read_record(frames: &mut Reader<'_>, state: &HubState) -> Read<Arc<Record>> {
 fn open(state: &mut HubState, record: Arc<Record>) -> Read<()> {
     let task = record.task().ok_or(bad("an open task is no task"))?;
     let forum = record.forum.ok_or(bad("an open task has no forum"))?;
-    if state.receipts.request(task.request_id).is_some() {
+    if state.receipts.contains(task.request_id) {
         return Err(bad("a request is open twice"));
     }
     state.receipts.open(task.request_id, record.id, forum, task.message_id);
@@ -466,7 +466,7 @@ fn read_receipts(frames: &mut Reader<'_>, head: &Head, state: &mut HubState) -> 
     for _ in 0..head.answered {
         let frame: AnsweredFrame = frames.message()?;
         let request = RequestId::from_bytes(&frame.request).ok_or(bad("a request id"))?;
-        if state.receipts.request(request).is_some() {
+        if state.receipts.contains(request) {
             return Err(bad("a request was seen twice"));
         }
         let message = match frame.message {
@@ -484,7 +484,7 @@ fn read_receipts(frames: &mut Reader<'_>, head: &Head, state: &mut HubState) -> 
         };
         if !breakage::is_on(Breakage::SnapshotForgetsRequests) {
             state.receipts.open(request, task, forum, message);
-            state.receipts.answer(request, answer);
+            state.receipts.answer(request, &answer);
         }
     }
     for _ in 0..head.proposals {
