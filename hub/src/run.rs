@@ -7,6 +7,7 @@ mod anchor_repair;
 mod beside;
 mod device_papers;
 mod following;
+mod memory;
 mod mounts;
 mod parts;
 mod people;
@@ -208,6 +209,7 @@ impl Parts {
             spawn(self.mesh.realtime.clone().tell_lists(self.shutdown.clone())),
             spawn(self.mesh.realtime.clone().take_care(self.shutdown.clone())),
         ];
+        duties.extend(memory::start(self));
         for at in 0..self.config.realtime.servers.len() {
             let io = self.env.plain().clone();
             let dial = move |addr: SocketAddr| {

@@ -87,6 +87,11 @@ const METRICS: &[(Kind, &str, &str)] = &[
         "For how long the forum has had fewer live copies than wanted that has for longest; 0: none has.",
     ),
     (Gauge, "loop_memory_budget_bytes", "This hub's --memory-mib."),
+    (
+        Gauge,
+        "loop_memory_pressure",
+        "0: this hub has enough memory; 1: it shrinks its cache; 2: it slows writers; 3: it stops them.",
+    ),
     (Gauge, "loop_memory_state_bytes", "The memory of the replicated state, estimated."),
     (Gauge, "loop_memory_resident_bytes", "The memory of this hub's process."),
     (Gauge, "loop_held", "How much this hub keeps of what others decide the size of."),

@@ -44,6 +44,8 @@ resources! {
     Requests = "requests",
     /// Memory for the bodies of requests, and for responses that clients have not read yet.
     Buffers = "buffers",
+    /// The memory budget of the whole process.
+    Memory = "memory",
     /// Writes that wait for the log or for a peer.
     Writes = "writes",
     /// Passwords that wait to be checked.

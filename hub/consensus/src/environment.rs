@@ -25,6 +25,10 @@ type OpenDir = dyn Fn(&Path) -> io::Result<Arc<dyn Dir>> + Send + Sync;
 /// Says how many bytes are free on the disk that a folder is on.
 pub type FreeBytes = dyn Fn(&Path) -> io::Result<u64> + Send + Sync;
 
+/// Measures the memory of the process.
+#[doc(hidden)]
+pub type ResidentBytes = dyn Fn() -> Option<u64> + Send + Sync;
+
 /// What the outside supplies. Cheap to clone.
 #[derive(Clone)]
 pub struct Environment {
@@ -34,6 +38,7 @@ pub struct Environment {
     plain: Io,
     open_dir: Arc<OpenDir>,
     free_bytes: Option<Arc<FreeBytes>>,
+    resident_bytes: Option<Arc<ResidentBytes>>,
     sink: Sink,
     witness: Option<Arc<dyn ApplySink>>,
     sizes: Option<Arc<TellSizes>>,
@@ -51,6 +56,7 @@ impl Environment {
             io,
             open_dir: Arc::new(open_dir),
             free_bytes: Some(Arc::new(disk::free)),
+            resident_bytes: None,
             sink: Sink::Thread,
             witness: None,
             sizes: None,
@@ -69,6 +75,19 @@ impl Environment {
     /// The same, and the disk is as full as `free_bytes` says.
     pub fn with_free_bytes(self, free_bytes: Arc<FreeBytes>) -> Self {
         Self { free_bytes: Some(free_bytes), ..self }
+    }
+
+    /// Makes the hub keep to its memory budget, as `measure` sees it. This is only for a hub that has its process to itself.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_resident_bytes(self, measure: Arc<ResidentBytes>) -> Self {
+        Self { resident_bytes: Some(measure), ..self }
+    }
+
+    /// Returns what measures the hub's memory, if the hub keeps to its budget.
+    #[doc(hidden)]
+    pub fn resident_bytes(&self) -> Option<Arc<ResidentBytes>> {
+        self.resident_bytes.clone()
     }
 
     /// The same, and `witness` is told what this hub applies, before anybody else is.

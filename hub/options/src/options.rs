@@ -252,8 +252,8 @@ pub struct Options {
     /// 100000]
     #[arg(long, env = "LOOP_HUB_SNAPSHOT_ENTRIES", help_heading = RAFT)]
     pub snapshot_entries: Option<u64>,
-    /// The memory budget in MiB, such as 512; at least 128. Caches, buffers and connections are sized from it. It is
-    /// no hard limit: status warns when the hub needs more [default: the limit of its control group, or the machine's memory]
+    /// The memory budget in MiB, such as 512; at least 128. Caches, buffers and connections are sized from it. Near
+    /// it, the hub shrinks its cache, and then slows writers down [default: the limit of its control group, or the machine's memory]
     #[arg(long, env = "LOOP_HUB_MEMORY_MIB", help_heading = RAFT)]
     pub memory_mib: Option<u64>,
     /// Memory for the newest messages of forums that people are reading, MiB; 0: only for running requests

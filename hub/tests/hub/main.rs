@@ -15,6 +15,7 @@ mod help;
 mod log_size;
 mod lone_hub;
 mod mail;
+mod memory;
 mod pictures;
 mod private_search;
 mod published_files;

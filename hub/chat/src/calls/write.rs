@@ -65,7 +65,7 @@ pub(super) enum Purpose<'a> {
 }
 
 impl Calls {
-    /// Refuses a write that would only wait in line, or for which there is no disk space.
+    /// Refuses a write that would only wait in line, or for which there is no disk space or memory.
     pub(super) fn check_room(&self, write: &Write) -> Result<(), CallError> {
         if self.log.is_full() || self.waiters.len() >= WAITING_MAX {
             self.log.refusals().count(Resource::Writes);
@@ -76,6 +76,11 @@ impl Calls {
         // A retry takes no more room, and its client must learn the outcome.
         if (is_full || self.log.is_short_of_disk()) && !self.is_retry(write) {
             return Err(CallError::DiskFull);
+        }
+
+        let is_removal = matches!(write.action, Action::Delete(_) | Action::StopTyping(_));
+        if !is_removal && !self.is_retry(write) {
+            self.log.check_memory()?;
         }
         Ok(())
     }
@@ -335,7 +340,11 @@ impl Calls {
             // It is in the log for another forum, and a resend is answered from its receipt.
             Err(ProposeError::Rejected(no))
                 if no.code() == RejectionCode::Malformed
-                    && self.log.find(deadline, |state| state.request(id).map(drop)).await?.is_some() =>
+                    && self
+                        .log
+                        .find(deadline, |state| state.has_request(id).then_some(()))
+                        .await?
+                        .is_some() =>
             {
                 Err(CallError::Pending)
             }
@@ -364,8 +373,7 @@ impl Calls {
     ) -> Result<(), CallError> {
         self.waiters.appended(request, task);
         // Committed in the meantime? The log's event may have passed before this hub knew that somebody waits.
-        let answered =
-            || self.log.read(|state| state.request(request).and_then(|(_, _, receipt)| receipt.cloned()));
+        let answered = || self.log.read(|state| state.receipt(request));
         if let Some(receipt) = receipt.or_else(answered) {
             // It may be ahead of the windows, and what is shown must hold this very message.
             self.log.fresh(deadline).await.map_err(|_| CallError::Pending)?;

@@ -81,6 +81,7 @@ impl Uploads {
         if self.log.is_short_of_disk() {
             return Err(CallError::DiskFull.into());
         }
+        self.log.check_memory()?;
         if !self.content.has_peers_by(deadline).await {
             return Err(CallError::NoPeer.into());
         }

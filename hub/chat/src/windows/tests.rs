@@ -169,6 +169,12 @@ async fn forums_of_which_nobody_sends_rows_take_no_more_places_than_there_are() 
         windows.prepare(forum, soon()).await;
         assert_eq!(windows.held()[0], ("windows", (most, most)));
     }
+
+    windows.cache.shrink().await;
+    assert_eq!(windows.bytes(), WINDOW_BYTES_MIN / 4);
+    windows.cache.restore_limit();
+    windows.cache.enter(ForumId::new(u32::MAX).unwrap());
+    assert_eq!(windows.bytes(), WINDOW_BYTES_MIN / 4 + SLOT_BYTES);
 }
 
 #[tokio::test(start_paused = true)]

@@ -23,6 +23,7 @@ use super::{
     digests::Digests,
     disk::{self, Disk, Shortage},
     greeting::{Greet, Greetings, OwnLog},
+    memory::MemoryPressure,
     others::{Others, Standing},
     topology::Topology,
 };
@@ -53,6 +54,9 @@ pub struct Group {
     learned: Notify,
     /// What the others say of themselves.
     pub others: Others,
+    /// How close the hubs are to their memory budgets.
+    #[doc(hidden)]
+    pub memory: MemoryPressure,
     /// Whether all hold the same state.
     pub digests: Digests,
     /// The links between the hubs.
@@ -81,6 +85,7 @@ impl Group {
             disk: Mutex::default(),
             learned: Notify::new(),
             others,
+            memory: MemoryPressure::default(),
             digests,
             topology: Arc::default(),
         })

@@ -6,6 +6,7 @@ mod disk;
 mod freshness;
 mod greeting;
 mod hubs;
+mod memory;
 mod others;
 pub mod topology;
 
@@ -14,5 +15,7 @@ pub use disk::{Disk, Shortage};
 pub use freshness::Freshness;
 pub use greeting::{Greet, HubDoor, OwnLog};
 pub use hubs::{Group, HubChannel};
+#[doc(hidden)]
+pub use memory::{MemoryPressure, Pressure};
 pub use others::{Other, Standing};
 pub use topology::LinkMatrix;

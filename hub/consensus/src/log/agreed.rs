@@ -6,7 +6,7 @@ use loop_hub_gateway::CallError;
 use loop_net::io::Io;
 use loop_proto::{
     ids::{HubTime, RequestId},
-    overload::Refusals,
+    overload::{Refusals, Resource},
     time::millis,
     v1::{command, outcome},
 };
@@ -213,6 +213,16 @@ impl AgreedLog {
     /// Whether hubs are so short of disk space that nothing new should be written.
     pub fn is_short_of_disk(&self) -> bool {
         self.group.shortage().is_some()
+    }
+
+    /// Admits one write that adds something, unless the hubs lack the memory for it.
+    #[doc(hidden)]
+    pub fn check_memory(&self) -> Result<(), CallError> {
+        if self.group.memory.admit() {
+            return Ok(());
+        }
+        self.refusals().count(Resource::Memory);
+        Err(CallError::NotNow("this server is short of memory: send this again later"))
     }
 
     /// The group's id; 0: it has none yet.

@@ -50,7 +50,7 @@ pub(super) struct Trimming {
 impl Trimming {
     /// Proposes new trim points if they are worth it: one for what nobody waits for any more, and one for what the
     /// machine may give up when its budget is used up. A peer that is lost holds neither back; when it is back it starts
-    /// again.
+    /// again. So does a peer that is far behind while a hub is short of memory.
     pub(super) async fn step(&mut self, cx: &LeaderContext, watch: &Watch, present: &Present) {
         self.look(cx, watch, present).await;
         for _ in 0..ASIDE_ROUNDS_MAX {
@@ -60,6 +60,7 @@ impl Trimming {
             self.look(cx, watch, present).await;
         }
         let kept = self.durable_watermark;
+        let is_short_of_memory = cx.mesh.group.memory.is_short_anywhere();
         let (through, durable_watermark) = cx.log.read(|state| {
             let eager = breakage::is_on(Breakage::TrimPastSeeding);
             let (worth_max, keep) = if eager { (1, 0) } else { worth_and_keep(&state.counts()) };
@@ -73,7 +74,10 @@ impl Trimming {
             let waited_for = |peer: &PeerId| !given_up(*peer);
             let slowest =
                 slowest(state.peers().map(|peer| peer.id).filter(waited_for), |peer| watch.cursor(peer));
-            let through = slowest.unwrap_or(kept).min(kept).min(state.newest().saturating_sub(keep));
+            let unaffordable =
+                if is_short_of_memory { state.trimmed_through() + excess(&state.counts()) } else { 0 };
+            let through =
+                slowest.unwrap_or(kept).max(unaffordable).min(kept).min(state.newest().saturating_sub(keep));
             let trims = through >= state.trimmed_through() + worth;
             let keeps = kept >= state.durable_watermark() + worth;
             (if trims { through } else { state.trimmed_through() }, (trims || keeps).then_some(kept))
@@ -146,6 +150,12 @@ fn worth_and_keep(counts: &Counts) -> (u64, u64) {
     ((TRIM_MIN * keep / KEEP).max(1), keep)
 }
 
+/// Returns about how many records must go so that the others fit into [`KEEP_BYTES`].
+fn excess(counts: &Counts) -> u64 {
+    let record_bytes = counts.records_bytes / counts.records.max(1) as u64;
+    counts.records_bytes.saturating_sub(KEEP_BYTES) / record_bytes.max(1)
+}
+
 /// Where a peer is, or was when this leader saw it last.
 fn position(watch: &Watch, present: &Present, peer: PeerId) -> Option<Position> {
     match present.peers.get(&peer) {
@@ -177,6 +187,13 @@ mod tests {
         };
         assert_eq!([of(0, 0), of(20_000, 700)], [(TRIM_MIN, KEEP); 2]);
         assert_eq!([of(2000, 64 << 10), of(3, 32 << 20)], [(25, 256), (1, 0)]);
+    }
+
+    #[test]
+    fn only_a_long_log_is_cut_for_lack_of_memory() {
+        let none = HubState::new(loop_raft_store::machine::Bounds::STANDARD).counts();
+        let of = |records| excess(&Counts { records, records_bytes: records as u64 * 1024, ..none });
+        assert_eq!([0, 16_384, 116_384].map(of), [0, 0, 100_000]);
     }
 
     #[test]

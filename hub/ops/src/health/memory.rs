@@ -1,12 +1,16 @@
-//! What takes a hub's memory, and when the replicated state is about to outgrow a hub's budget.
+//! What takes a hub's memory, what the hub does for lack of it, and when the replicated state is about to outgrow a hub's budget.
 //!
 //! The state is the same on every hub, so no budget can limit it. Its size is estimated from the number of entries in each table.
 
+use loop_hub_consensus::group::Pressure;
 use loop_proto::v1;
 use loop_raft_store::machine::HubState;
 use metrics::gauge;
 
-use super::seen::{Health, Memory};
+use super::{
+    overload::Problem,
+    seen::{Health, Memory},
+};
 
 const MIB: u64 = 1 << 20;
 
@@ -18,7 +22,7 @@ fn tables(state: &HubState) -> [(&'static str, u64); 14] {
         ("records", counts.records_bytes),
         ("open tasks", counts.open_tasks_bytes),
         ("records aside", counts.aside_bytes),
-        ("receipts", counts.receipts_bytes + each(counts.receipts, 30) + each(counts.proposals, 50)),
+        ("receipts", each(counts.receipts, 85) + each(counts.proposals, 50)),
         ("sessions", counts.sessions_bytes + each(counts.sessions, 100)),
         ("fingerprints", each(counts.known_messages, 12)),
         ("tombstones", each(state.tombstones().len(), 13)),
@@ -58,10 +62,33 @@ impl Health {
         Some(v1::MemoryStatus { budget_bytes: *budget_bytes, resident_bytes: resident(), state_bytes, parts })
     }
 
+    /// Says what this hub does to stay within its budget, and how the operator can end that.
+    pub(super) fn memory_problem(&self) -> Option<Problem> {
+        let pressure = self.mesh.group.memory.pressure();
+        let effect = match pressure {
+            Pressure::None => return None,
+            Pressure::ShrinkCaches => {
+                "it caches fewer messages, and peers that were away may have to copy their forums again"
+            }
+            Pressure::SlowWrites => "all hubs slow their writers down",
+            Pressure::StopWrites => "it takes no new messages, although people can read and delete",
+        };
+        let memory = self.memory()?;
+        let text = format!(
+            "h{} is short of memory, so {effect}. Its budget is {} MiB ({}): restart it with a higher --memory-mib if the machine has \
+             more, or with a lower --connections-max and --window-mib",
+            self.mesh.group.own_id(),
+            memory.budget_bytes / MIB,
+            largest_tables(&memory)
+        );
+        Some(Problem { text, is_urgent: pressure >= Pressure::SlowWrites })
+    }
+
     /// Sets the gauges too.
     pub(super) fn memory_warning(&self) -> Option<String> {
         let memory = self.memory()?;
         gauge!("loop_memory_budget_bytes").set(memory.budget_bytes as f64);
+        gauge!("loop_memory_pressure").set(f64::from(self.mesh.group.memory.pressure() as u8));
         gauge!("loop_memory_state_bytes").set(memory.state_bytes as f64);
         gauge!("loop_memory_resident_bytes")
             .set(memory.resident_bytes.map_or(f64::NAN, |bytes| bytes as f64));
@@ -73,25 +100,21 @@ impl Health {
 fn warning(own: u64, memory: &v1::MemoryStatus, others: &[(u64, u64)]) -> Option<String> {
     let budgets = others.iter().copied().chain([(own, memory.budget_bytes)]);
     let (hub, smallest) = budgets.min_by_key(|(_, budget)| *budget)?;
-    if memory.state_bytes > smallest / 2 {
-        let tables = memory.parts.iter().filter(|part| part.name != "windows").take(2);
-        let largest: Vec<_> = tables.map(|part| format!("{} {} MiB", part.name, part.bytes / MIB)).collect();
-        return Some(format!(
-            "the replicated state takes about {} MiB ({}), more than half of the {} MiB of h{hub}: give that hub more memory and a \
-             higher --memory-mib before it runs out. Nothing is dropped to make room",
-            memory.state_bytes / MIB,
-            largest.join(", "),
-            smallest / MIB
-        ));
-    }
-    memory.resident_bytes.filter(|resident| *resident > memory.budget_bytes).map(|resident| {
+    (memory.state_bytes > smallest / 2).then(|| {
         format!(
-            "h{own} takes {} MiB of memory, more than its budget of {} MiB: raise --memory-mib if the machine has more, or lower \
-             --connections-max and --window-mib",
-            resident / MIB,
-            memory.budget_bytes / MIB
+            "the replicated state takes about {} MiB ({}), more than half of the {} MiB of h{hub}: give that hub more memory and a \
+             higher --memory-mib before it has to refuse new messages",
+            memory.state_bytes / MIB,
+            largest_tables(memory),
+            smallest / MIB
         )
     })
+}
+
+fn largest_tables(memory: &v1::MemoryStatus) -> String {
+    let tables = memory.parts.iter().filter(|part| part.name != "windows").take(2);
+    let largest: Vec<_> = tables.map(|part| format!("{} {} MiB", part.name, part.bytes / MIB)).collect();
+    largest.join(", ")
 }
 
 #[cfg(test)]
@@ -100,11 +123,11 @@ mod tests {
 
     #[test]
     fn the_hub_with_the_smallest_budget_is_named_before_the_state_fills_it() {
-        let warned = |state_mib, resident_mib, other_mib| {
+        let warned = |state_mib, other_mib| {
             let parts = [("windows", 90), ("sessions", 70), ("receipts", 9), ("sites", 1)];
             let memory = v1::MemoryStatus {
                 budget_bytes: 512 * MIB,
-                resident_bytes: Some(resident_mib * MIB),
+                resident_bytes: None,
                 state_bytes: state_mib * MIB,
                 parts: parts
                     .map(|(name, mib)| v1::MemoryPart { name: name.into(), bytes: mib * MIB })
@@ -112,12 +135,11 @@ mod tests {
             };
             warning(1, &memory, &[(2, other_mib * MIB)]).unwrap_or_default()
         };
-        assert_eq!([warned(128, 512, 256), warned(256, 400, 1024)], ["", ""]);
+        assert_eq!([warned(128, 256), warned(256, 1024)], ["", ""]);
         assert!(
-            warned(129, 200, 256)
+            warned(129, 256)
                 .contains("129 MiB (sessions 70 MiB, receipts 9 MiB), more than half of the 256 MiB of h2")
         );
-        assert!(warned(257, 400, 1024).contains("512 MiB of h1"));
-        assert!(warned(100, 513, 256).starts_with("h1 takes 513 MiB"));
+        assert!(warned(257, 1024).contains("512 MiB of h1"));
     }
 }

@@ -112,6 +112,10 @@ const fn explain(resource: Resource, connections_remedy: &str) -> (&str, &str) {
             "requests were refused or cut off",
             "the memory for requests and unread responses is used up; raise --memory-mib, or add a hub",
         ),
+        Resource::Memory => (
+            "writers were told to wait",
+            "a hub is close to its memory budget; give it more memory and a higher --memory-mib",
+        ),
         Resource::Writes => (
             "writes were refused",
             "too many wait for the log or for peers; check the hubs' disks (`hubctl hub list`) and `hubctl peers`",

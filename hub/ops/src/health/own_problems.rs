@@ -1,9 +1,10 @@
-//! The problems that only one hub can see: its overload, its certificate, its database, and the mail that it sends.
+//! The problems that only one hub can see: its overload, its memory, its certificate, its database, and the mail that it sends.
 //!
 //! An operator asks any one hub for the status. So each hub sends these problems to the others, for as long as it has some.
 
 use std::time::Duration;
 
+use loop_hub_consensus::group::Pressure;
 use loop_hub_fleet::mesh::hub_problems::VALID_FOR;
 use loop_proto::{
     overload::Resource,
@@ -21,6 +22,7 @@ const SHARE_EVERY: Duration = Duration::from_secs(2);
 pub(super) struct Sharing {
     checked_at: Option<Instant>,
     had_problems: bool,
+    pressure: Pressure,
 }
 
 impl Health {
@@ -66,7 +68,10 @@ impl Health {
 
     /// Sends this hub's problems to the others when that is due, and one empty report when they have ended.
     pub(super) fn share_own_problems(&self, sharing: &mut Sharing) {
-        if sharing.checked_at.is_some_and(|at| at.elapsed() < SHARE_EVERY) {
+        // The other hubs must slow their writers before this one runs out of memory.
+        let pressure = self.mesh.group.memory.pressure();
+        let is_same = std::mem::replace(&mut sharing.pressure, pressure) == pressure;
+        if is_same && sharing.checked_at.is_some_and(|at| at.elapsed() < SHARE_EVERY) {
             return;
         }
         sharing.checked_at = Some(Instant::now());
@@ -93,11 +98,18 @@ impl Health {
     fn own_problems(&self) -> v1::ShareProblemsRequest {
         let mut urgent = Vec::new();
         let mut not_urgent = Vec::new();
-        for Problem { text, is_urgent } in self.overloads() {
+        for Problem { text, is_urgent } in self.overloads().into_iter().chain(self.memory_problem()) {
             let list = if is_urgent { &mut urgent } else { &mut not_urgent };
             list.push(text);
         }
         urgent.extend((self.beside)());
-        v1::ShareProblemsRequest { hub_id: self.mesh.group.own_id(), urgent, not_urgent }
+        let pressure = self.mesh.group.memory.pressure();
+        v1::ShareProblemsRequest {
+            hub_id: self.mesh.group.own_id(),
+            urgent,
+            not_urgent,
+            shrinks_caches: pressure >= Pressure::ShrinkCaches,
+            slows_writes: pressure >= Pressure::SlowWrites,
+        }
     }
 }
