@@ -3,7 +3,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help run build build-servers quick test test-long lint verify fix screenshot bench against corpus sim churn anonymous alerts damage drill backup-speed images upgrade api loss private release months seeds breakages simulations stories browsers homes storm storm-million dist dist-test vm vm-twice vm-test clean
+.PHONY: help run build build-servers quick test test-long lint verify fix screenshot performance bench against corpus sim churn anonymous alerts damage drill backup-speed images upgrade api loss private release months seeds breakages simulations stories browsers homes storm storm-million dist dist-test vm vm-twice vm-test clean
 
 # For `make run`: more flags for loop-local, for example  make run ARGS="--http-port 8090 --data-dir /tmp/loop"
 ARGS ?=
@@ -28,7 +28,7 @@ GUESTS ?= 5
 # For `make anonymous`.
 GETS ?= 100000
 
-# For `make upgrade`, `make api` and `make against`: the newest release.
+# For `make upgrade`, `make api`, `make performance` and `make against`: the newest release.
 FROM ?= $(lastword $(file < sim-tests/e2e/releases/releases.txt))
 
 # For `make release`.
@@ -90,6 +90,7 @@ test: ## Run the short suite: all tests of single crates, and one of each main p
 test-long: ## Run all other tests: complete systems, browsers, guides, older releases, more simulations
 	@scripts/install-tools.sh test; \
 	vm/check; deb/check; proto/check; \
+	node --test-reporter=spec benches/node/performance/checks.test.mjs; \
 	cargo build-tests; \
 	NEXTEST_PROFILE=short scripts/nextest --workspace --ignore-default-filter -E 'not default()'; \
 	echo "make test-long took $$SECONDS s"
@@ -233,7 +234,14 @@ release: ## Add HEAD, or COMMIT=commit, to the releases that the tests check: re
 
 ### Measurements
 
-bench: ## Compare the speed with the newest release, nginx, Nchan, etcd, NATS, Node and PHP: ROUNDS=3
+performance: ## Measure and write docs/performance.md, on an idle machine; PARTS=requests,desk only prints those
+	@scripts/install-tools.sh performance
+	@cargo build --locked --release --bins $(addprefix --package loop-,hub hubctl local peer)
+	@released=$$(PROFILE=release scripts/build-commit.sh $(FROM) loop-hub); \
+	node benches/node/performance/main.mjs $(TARGET)/release --released "$$released" --out $(TARGET)/performance \
+	    $(if $(PARTS),--parts $(PARTS),--publish) $(ARGS)
+
+bench: ## Run the other benchmarks, some beside nginx, etcd, NATS, Node and PHP: ROUNDS=3
 	@start=$$SECONDS; trap 'echo "make bench took $$((SECONDS - start)) s"' EXIT; \
 	scripts/install-tools.sh bench; \
 	echo "bench: building (a first time takes minutes)"; \
@@ -263,10 +271,7 @@ bench: ## Compare the speed with the newest release, nginx, Nchan, etcd, NATS, N
 	node benches/node/refused_events.mjs $(TARGET)/release; \
 	node benches/node/age.mjs $(TARGET)/release 100000,1000000 --memory-mib=256; \
 	node benches/node/archive.mjs $(TARGET)/release 1000000 --memory-mib=256; \
-	node benches/node/uncached.mjs $(TARGET)/release 20000 --window-mib=16; \
 	node benches/node/volunteers.mjs $(TARGET)/release; \
-	node benches/node/crowd.mjs $(TARGET)/release --rounds $(ROUNDS); \
-	node benches/node/crowd.mjs $(TARGET)/release --watchers 12000 --rate 40 --rounds 1; \
 	$(TARGET)/release/load wan; \
 	$(TARGET)/release/load wan --hub-rtt-ms 30 --peer-rtt-ms 100 --rounds 1; \
 	$(MAKE) against ROUNDS=$(ROUNDS) ARGS="--forums 200 --workloads memory,writers,one-hub,one-writer,push,polls"

@@ -11,6 +11,7 @@
 #   scripts/install-tools.sh browsers  everything, Firefox and WebKit
 #   scripts/install-tools.sh homes   everything, and the NAT of `make homes`
 #   scripts/install-tools.sh bench   only what `make bench` uses
+#   scripts/install-tools.sh performance  only what `make performance` uses
 #   scripts/install-tools.sh vm      only what `make vm` and `make vm-test` use
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -24,8 +25,8 @@ have() { command -v "$1" >/dev/null 2>&1; }
 export PATH="$PATH:${CARGO_HOME:-$HOME/.cargo}/bin"
 
 case $wanted in
-api | build | dist | dist-test | runner | short | test | verify | browsers | homes | bench | vm) ;;
-*) fail "unknown argument '$wanted' (api, build, dist, dist-test, runner, short, test, verify, browsers, homes, bench or vm)" ;;
+api | build | dist | dist-test | runner | short | test | verify | browsers | homes | bench | performance | vm) ;;
+*) fail "unknown argument '$wanted' (api, build, dist, dist-test, runner, short, test, verify, browsers, homes, bench, performance or vm)" ;;
 esac
 [ "${foreign:-arm64}" = arm64 ] || fail "cannot cross-compile for '$foreign': use ARCH=arm64, or leave it out for this machine's"
 have cargo || fail "cargo is missing: install Rust (https://rustup.rs), stable 1.95 or newer, then run this again"
@@ -70,9 +71,13 @@ if [ -n "$foreign" ]; then
     if [ ! -e /usr/aarch64-linux-gnu/include/stdlib.h ]; then missing+=(libc6-dev-arm64-cross); fi
     need qemu-aarch64 qemu-user
     if [ "$wanted" = dist-test ]; then need curl curl; need jq jq; fi
+elif [ "$wanted" = performance ]; then
+    if [ ! -e /usr/lib/nginx/modules/ngx_nchan_module.so ]; then missing+=(libnginx-mod-nchan); fi
+    if [ ! -x /usr/sbin/nginx ]; then need nginx nginx; fi
+    need node nodejs
+    need gnuplot gnuplot-nox
 elif [ "$wanted" = bench ]; then
     need etcd etcd-server
-    if [ ! -e /usr/lib/nginx/modules/ngx_nchan_module.so ]; then missing+=(libnginx-mod-nchan); fi
     if [ ! -x /usr/sbin/nginx ]; then need nginx nginx; fi
     need node nodejs
     need npm npm
@@ -158,7 +163,7 @@ if [ "$wanted $foreign" = "dist arm64" ] && [ ! -d "$(rustc --print target-libdi
     rustup target add $arm || fail "Rust lacks the target $arm: put a toolchain that has it first on PATH"
 fi
 case $wanted in
-build | dist-test | vm) exit 0 ;;
+build | dist-test | performance | vm) exit 0 ;;
 runner) cargo_tool cargo-nextest '^0.9'; exit 0 ;;
 # Each version reads the rustdoc output of only a few Rust versions. An optimised build would take longer than it saves.
 api) CARGO_PROFILE_RELEASE_OPT_LEVEL=0 CARGO_PROFILE_RELEASE_LTO=false cargo_tool cargo-semver-checks '^0.51'; exit 0 ;;

@@ -8,7 +8,8 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import { writeImport } from './age_messages.mjs';
-import { post, postAll, run, startHub, timed } from './age_server.mjs';
+import { post, postAll, startHub } from './age_server.mjs';
+import { run, timed } from './processes.mjs';
 
 const IMPORTED = Number(process.env.IMPORTED ?? 0);
 /** The rate is that of the last so many posts. */
@@ -39,7 +40,7 @@ const data = join(folder, 'data');
 let hub = await startHub(data);
 
 /** @param {string[]} words */
-const cost = async (...words) => ({ ms: (await timed(() => hub.ctl(...words)))[0], peak_mb: (await hub.memory())[1] });
+const cost = async (...words) => ({ ms: (await timed(() => hub.ctl(...words)))[0], peak_mb: hub.memory()[1] });
 
 /** Waits until the oldest message is found. */
 async function indexing() {
@@ -51,7 +52,7 @@ async function indexing() {
       await sleep(10_000);
     }
   });
-  const [resident_mb, peak_mb] = await hub.memory();
+  const [resident_mb, peak_mb] = hub.memory();
   return { ms, resident_mb, peak_mb };
 }
 
@@ -72,14 +73,14 @@ try {
     const [ms] = await timed(() => postAll(hub.port, first, messages));
     stored = messages;
     await sleep(1000 * (RECEIPT_AGE_S + 15));
-    const [resident_mb, peak_mb] = await hub.memory();
+    const [resident_mb, peak_mb] = hub.memory();
     const disk_mb = parseInt((await run('du', ['-sm', data])).stdout, 10);
     await hub.kill();
     let restart_ms;
     [restart_ms, hub] = await timed(() => startHub(data));
     const waits = await visit(hub, messages);
     const posts_per_s = Math.round(((messages - first) * 1000) / ms);
-    const restart_peak_mb = (await hub.memory())[1];
+    const restart_peak_mb = hub.memory()[1];
     console.log(JSON.stringify({ messages, posts_per_s, resident_mb, peak_mb, disk_mb, restart_ms, restart_peak_mb, ...waits }));
   }
   const scrub = await cost('erase', 'wait');

@@ -1,4 +1,4 @@
-// The messages of `age.mjs`, and a file that imports the first of them.
+// The messages of the benchmarks, and a file that imports the first of them.
 import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { createWriteStream } from 'node:fs';
@@ -34,14 +34,14 @@ function* insert(table, count, row) {
  * Each user writes ten messages.
  * @param {number} number
  */
-const userOf = (number) => Math.floor(number / 1000) * 100 + (number % 100);
+export const userOf = (number) => Math.floor(number / 1000) * 100 + (number % 100);
 
 /**
  * A dump of AtomJump's database. The first message is about rhubarb.
  * @param {number} messages
- * @param {(number: number) => string} placeOf The forum of a message.
  */
-function* dump(messages, placeOf) {
+function* dump(messages) {
+  const placeOf = (/** @type {number} */ number) => forumOf(userOf(number));
   const forums = [...new Set(Array.from({ length: messages }, (_, number) => placeOf(number)))];
   const ids = new Map(forums.map((forum, at) => [forum, FIRST_ID + at]));
   yield* insert('tbl_layer (int_layer_id, passcode)', forums.length, (at) => [FIRST_ID + at, createHash('md5').update(forums[at]).digest('hex')]);
@@ -60,12 +60,11 @@ function* dump(messages, placeOf) {
  * @param {string} programs
  * @param {string} folder
  * @param {number} messages A multiple of 1,000.
- * @param {(number: number) => string} placeOf The forum of a message.
  * @returns {Promise<string>} The file for `hubctl import`.
  */
-export async function writeImport(programs, folder, messages, placeOf = (number) => forumOf(userOf(number))) {
+export async function writeImport(programs, folder, messages) {
   const [sql, data, file] = ['old.sql', 'old', 'old.loop'].map((name) => join(folder, name));
-  await pipeline(dump(messages, placeOf), createWriteStream(sql));
+  await pipeline(dump(messages), createWriteStream(sql));
   for (const words of [['import', sql], ['export', '--for-hubs', file]]) {
     await promisify(execFile)(join(programs, 'loop-peer'), [...words, '--data-dir', data]);
   }

@@ -1,13 +1,14 @@
 // What the archive costs, and how a recovery from it compares with a restore: `node archive.mjs PROGRAMS [MESSAGES] [HUB FLAGS…]`.
 // A standalone server has one archive-only peer on the same machine. It prints a line of JSON for each part.
 import { spawn } from 'node:child_process';
-import { mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { mkdtemp, readdir, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import { writeImport } from './age_messages.mjs';
-import { post, postAll, run, startHub, timed } from './age_server.mjs';
+import { post, postAll, startHub } from './age_server.mjs';
+import { peakMibOf, timed } from './processes.mjs';
 
 const PAIRS = 4;
 const TIMED_POSTS = 25_000;
@@ -58,15 +59,7 @@ async function lose() {
 }
 
 /** Returns the peak of its resident megabytes. */
-async function recover() {
-  const running = run(join(programs, 'loop-hub'), [...hub.flags, 'recover', `--key-file=${keyFile}`, '--yes']);
-  let peakKb = 0;
-  while (!await Promise.race([running, sleep(50)])) {
-    const status = await readFile(`/proc/${running.child.pid}/status`, 'utf8').catch(() => '');
-    peakKb = Number(/VmHWM:\s+(\d+)/.exec(status)?.[1] ?? peakKb);
-  }
-  return Math.round(peakKb / 1024);
-}
+const recover = () => peakMibOf(join(programs, 'loop-hub'), [...hub.flags, 'recover', `--key-file=${keyFile}`, '--yes']);
 
 const { join_code: code } = await ask('invite', '--archive-only');
 const peer = spawn(join(programs, 'loop-peer'), [`--data-dir=${peerData}`, `--join-token=${code}`], { stdio: 'ignore' });
@@ -77,7 +70,7 @@ try {
   for (let pair = 0; pair < PAIRS; pair += 1) {
     const order = pair % 2 ? [false, true] : [true, false];
     const rates = [await postsPerSecond(order[0]), await postsPerSecond(order[1])];
-    print({ posts_per_s_with: rates[order.indexOf(true)], without: rates[order.indexOf(false)], peak_mb: (await hub.memory())[1] });
+    print({ posts_per_s_with: rates[order.indexOf(true)], without: rates[order.indexOf(false)], peak_mb: hub.memory()[1] });
   }
   await hub.ctl('backup', backup);
   await generationBytes();

@@ -1,6 +1,4 @@
-// What a site withstands: `node sites.mjs PROGRAMS`. A flood from 1,000 addresses, the deletion of 10,000 messages, and a
-// desk with 10,000 conversations. `node sites.mjs PROGRAMS desk` measures only the last.
-import assert from 'node:assert/strict';
+// What a site withstands: `node sites.mjs PROGRAMS`. A flood from 1,000 addresses, and the deletion of 10,000 messages.
 import { pbkdf2Sync, randomUUID } from 'node:crypto';
 import { request } from 'node:http';
 import { text } from 'node:stream/consumers';
@@ -14,8 +12,6 @@ const ADDRESSES = 1000;
 const FLOOD_PER_S = 200;
 const NEWCOMERS = 20;
 const DELETED = 10_000;
-const CONVERSATIONS = [100, 10_000];
-const ROUNDS = 101;
 
 /**
  * @param {string} url
@@ -151,39 +147,6 @@ async function measureDeletion(hub, forum, act) {
 }
 
 /**
- * Fills two desks, and asks them in turn.
- * @param {string} hub
- * @param {(site: string, action: object) => Promise<any>} act
- */
-async function measureDesks(hub, act) {
-  const desks = [];
-  for (const size of CONVERSATIONS) {
-    const { id } = (await act('', { create: { name: 'Desk', desk: true } })).sites[0];
-    await act(id, { configure: { name: 'Desk', allow_floods: true } });
-    for (let first = 0; first < size; first += 50) {
-      await Promise.all(Array.from({ length: 50 }, (_, at) => say(hub, { passcode: `${id}/chat`, ses: `${id}${first + at}` }, address(first + at))));
-    }
-    assert.equal((await act(id, { list_conversations: {} })).counts.open, size);
-    desks.push(id);
-  }
-  const history = async (/** @type {string} */ id) => (await (await fetch(`${hub}/api/v1/messages?forum=${id}/chat`, { headers: { 'loop-session': `${id}0` } })).json()).messages;
-  const inbox = async (/** @type {string} */ id) => (await act(id, { list_conversations: {} })).conversations;
-  const search = async (/** @type {string} */ id) => (await act(id, { search_conversations: { q: 'KX1042' } })).conversations;
-  for (const id of desks) {
-    await post(`${hub}/api/v1/messages`, JSON.stringify({ forum: `${id}/chat`, name: 'Ann', text: 'My order is KX1042' }), { headers: { 'content-type': 'application/json', 'loop-session': `${id}1` } });
-  }
-  for (const ask of [inbox, history, search]) {
-    const waits = desks.map(() => /** @type {number[]} */ ([]));
-    for (let round = 0; round < 2 * ROUNDS; round += 1) {
-      const begun = performance.now();
-      assert.ok((await ask(desks[round % 2])).length);
-      waits[round % 2].push(performance.now() - begun);
-    }
-    console.log(`${ask.name}: median ${waits.map((some, at) => `${quantile(some, 0.5)} ms with ${CONVERSATIONS[at]} conversations`).join(', ')}`);
-  }
-}
-
-/**
  * @param {string} hub
  * @param {Browser} browser
  */
@@ -191,13 +154,10 @@ async function measure(hub, browser) {
   const login = await post(`${hub}/confirm.php`, 'ses=owner&email-opt=owner@example.org&pd=correct+horse');
   const headers = { 'content-type': 'application/json', 'loop-session': String(login.headers['loop-session']) };
   const act = async (/** @type {string} */ site, /** @type {object} */ action) => JSON.parse((await post(`${hub}/site`, JSON.stringify({ site, action }), { headers })).body);
-  if (process.argv[3] !== 'desk') {
-    const { id } = (await act('', { create: { name: 'Flooded' } })).sites[0];
-    await measureFlood(browser, hub, `${id}/flooded`);
-    await act(id, { configure: { name: 'Open', allow_floods: true } });
-    await measureDeletion(hub, `${id}/trolled`, (action) => act(id, action));
-  }
-  await measureDesks(hub, act);
+  const { id } = (await act('', { create: { name: 'Flooded' } })).sites[0];
+  await measureFlood(browser, hub, `${id}/flooded`);
+  await act(id, { configure: { name: 'Open', allow_floods: true } });
+  await measureDeletion(hub, `${id}/trolled`, (action) => act(id, action));
 }
 
 await (isMainThread ? withHubAndBrowser(process.argv[2], measure) : solveForEver(workerData));

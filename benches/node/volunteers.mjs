@@ -1,11 +1,10 @@
 // What volunteers cost a standalone server: `node volunteers.mjs PROGRAMS [POSTS] [HUB FLAGS…]`.
 // A server alone and one with five volunteers take turns. It prints a line of JSON for each part, with the median of the rounds.
-// It also compares private messages with public ones, on the server with volunteers. `ONLY=private` measures nothing else.
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
+import { mkdtemp, readdir, rm } from 'node:fs/promises';
 import { connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -13,15 +12,14 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { crc32, deflateSync } from 'node:zlib';
 
 import { textOf } from './age_messages.mjs';
-import { post, sendAll, startHub } from './age_server.mjs';
+import { post, startHub } from './age_server.mjs';
+import { cpuUs } from './processes.mjs';
 
 /** @import { AddressInfo } from 'node:net' */
 /** @typedef {Awaited<ReturnType<typeof startHub>>} Hub */
 
 const OWNERS = ['ann', 'ben', 'cleo', 'dan', 'eve'];
 const FORUMS = 200;
-/** The forums with only private messages, and those with only public ones. Each has one visitor, who writes and reads. */
-const CONVERSATIONS = 32;
 const ROUNDS = Number(process.env.ROUNDS ?? 7);
 /** Images that each round reads, in both sizes. None is read twice, because the hub would have it in memory. */
 const IMAGES = Number(process.env.IMAGES ?? 20);
@@ -61,22 +59,14 @@ async function until(holds) {
 const settle = (hub, peers) => until(async () => JSON.parse(await hub.ctl('--json', 'status')).connected_peers === peers);
 
 /**
- * The processor time of a hub with its anchor, milliseconds.
- * @param {Hub} hub
- */
-async function processorMs(hub) {
-  const fields = (await readFile(`/proc/${hub.pid}/stat`, 'utf8')).split(') ')[1].split(' ');
-  return 10 * (Number(fields[11]) + Number(fields[12]));
-}
-
-/**
  * Returns the hub's processor time for one post, microseconds.
  * @param {Hub} hub
  * @param {number} writers
  * @param {number} count
  */
 async function write(hub, writers, count) {
-  const [before, end] = [await processorMs(hub), posted + count];
+  const before = cpuUs(hub.pid);
+  const end = posted + count;
   await Promise.all(Array.from({ length: writers }, async () => {
     while (posted < end) {
       const number = posted++;
@@ -85,7 +75,7 @@ async function write(hub, writers, count) {
   }));
   // The copies are part of the cost.
   await sleep(500);
-  return (1000 * (await processorMs(hub) - before)) / count;
+  return (cpuUs(hub.pid) - before) / count;
 }
 
 /** A PNG of 400 by 300 random pixels. */
@@ -158,71 +148,6 @@ async function compare(title, sides, measure) {
   console.log(JSON.stringify({ ...title, ...Object.fromEntries(medians), ratio: ratios[middle], ratios }));
 }
 
-/**
- * Sends one round of requests to the server with volunteers, and returns how many it answered in a second.
- * @param {(visitor: number, number: number) => { query?: string, body?: string }} request
- */
-async function rate(request) {
-  const count = Number(postsInRound);
-  const begun = performance.now();
-  let sent = 0;
-  await sendAll(helped.port, () => {
-    if (sent === count) return undefined;
-    const visitor = sent % CONVERSATIONS;
-    const { query = '', body = '' } = request(visitor, sent++);
-    return `${body ? 'POST' : 'GET'} /api/v1/messages?${query} HTTP/1.1\r\nhost: localhost\r\nloop-session: ${sessionOf(visitor)}\r\n`
-      + `content-type: application/json\r\ncontent-length: ${Buffer.byteLength(body)}\r\n\r\n${body}`;
-  });
-  const perSecond = Math.round((1000 * count) / (performance.now() - begun));
-  // Peers that are still storing this round would slow the other side's.
-  await sleep(1000);
-  return perSecond;
-}
-
-/** @param {number} visitor */
-const sessionOf = (visitor) => `abcdefghij0123456789ab${1000 + visitor}`;
-
-/**
- * Returns the queries for all pages of a visitor's forum, the newest first. It checks that the visitor sees the right kind of messages.
- * @param {string} kind
- * @param {number} visitor
- */
-async function pagesOf(kind, visitor) {
-  const queries = [`forum=${kind}${visitor}&limit=25`];
-  for (;;) {
-    const answer = await fetch(`http://127.0.0.1:${helped.port}/api/v1/messages?${queries.at(-1)}`, { headers: { 'loop-session': sessionOf(visitor) } });
-    const { messages, older } = await answer.json();
-    assert.equal(Boolean(messages[0].private), kind === 'private');
-    if (!older) return queries;
-    queries.push(`${queries[0]}&before=${older}`);
-  }
-}
-
-async function comparePrivate() {
-  const recipient = JSON.parse(await helped.get('/api/v1/messages?forum=forum0&limit=1')).messages[0].author.id;
-  const kinds = { public: 'public', private: 'private' };
-  /** @param {string} kind */
-  const posts = (kind) => rate((visitor, number) => {
-    const to = kind === 'private' ? recipient : 0;
-    return { body: JSON.stringify({ forum: `${kind}${visitor}`, name: `N${visitor}`, text: textOf(number), to }) };
-  });
-  // The first round opens the forums, and is not measured.
-  for (const kind of Object.values(kinds)) await posts(kind);
-  await compare({ per_s: 'posts' }, kinds, posts);
-
-  /** @type {Record<string, string[][]>} */
-  const pages = {};
-  for (const kind of Object.values(kinds)) {
-    pages[kind] = await Promise.all(Array.from({ length: CONVERSATIONS }, (_, visitor) => pagesOf(kind, visitor)));
-  }
-  await compare({ per_s: 'reads of the newest page' }, pages, (queries) => rate((visitor) => ({ query: queries[visitor][0] })));
-  // Pages below the cache come from a peer, so the hub decrypts the private ones.
-  await compare({ per_s: 'reads of all pages in turn' }, pages, (queries) => rate((visitor, number) => {
-    const own = queries[visitor];
-    return { query: own[Math.floor(number / CONVERSATIONS) % own.length] };
-  }));
-}
-
 async function compareServers() {
   const servers = { alone, with_volunteers: helped };
   await compare({ processor_us_per_post: '1 writer' }, servers, (hub) => write(hub, 1, Math.ceil(Number(postsInRound) / 4)));
@@ -259,8 +184,7 @@ try {
 
   for (const hub of [alone, helped]) await write(hub, 8, 3 * FORUMS);
   await settle(helped, 1 + OWNERS.length);
-  if (process.env.ONLY !== 'private') await compareServers();
-  await comparePrivate();
+  await compareServers();
 } catch (error) {
   throw new Error(`the data is kept in ${folder}`, { cause: error });
 } finally {

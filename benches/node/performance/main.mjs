@@ -1,0 +1,144 @@
+// Measures what docs/performance.md publishes. `make performance` builds the programs, and runs this file.
+import assert from 'node:assert/strict';
+import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import os from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { parseArgs } from 'node:util';
+
+import { run, stopAll, timed, until } from '../processes.mjs';
+import { measureCluster } from './cluster.mjs';
+import { measureDesk } from './desk.mjs';
+import { measureGrowth } from './growth.mjs';
+import { REPOSITORY, writePages } from './pages.mjs';
+import { reportCluster, reportDesk, reportGrowth, reportRequests, reportWatchers } from './report.mjs';
+import { measureRequests } from './requests.mjs';
+import { SIZES } from './rounds.mjs';
+import { measureWatchers, NGINX } from './watchers.mjs';
+
+/** @import { Report, Results } from './report.mjs' */
+/** @import { Setup } from './rounds.mjs' */
+
+/** @type {Record<string, { measure: (setup: Setup) => Promise<object>, report: (results: Results) => Report }>} */
+const PARTS = {
+  requests: { measure: measureRequests, report: reportRequests },
+  watchers: { measure: measureWatchers, report: reportWatchers },
+  desk: { measure: measureDesk, report: reportDesk },
+  cluster: { measure: measureCluster, report: reportCluster },
+  growth: { measure: measureGrowth, report: reportGrowth },
+};
+const ALL_PARTS = Object.keys(PARTS);
+
+const USAGE = `Usage: node benches/node/performance/main.mjs PROGRAMS [OPTIONS]
+  PROGRAMS        the folder with loop-hub, hubctl, loop-peer and loop-local
+  --released DIR  the folder with the loop-hub to compare with
+  --parts LIST    some of ${ALL_PARTS}
+  --tiny          use a size that only shows that the parts work
+  --commit NAME   the commit that PROGRAMS were built from [default: the checked-out one]
+  --out DIR       the folder for data, results.json and a preview of the pages [default: target/performance]
+  --publish       wait for an idle machine before each part, and write the pages into the repository
+  --render FILE   instead of measuring PROGRAMS, take the results.json of an earlier run`;
+
+/** A machine counts as idle while it uses less than this share of one processor. */
+const IDLE_BELOW = 0.25;
+
+const { values: options, positionals: [programs] } = parseArgs({
+  allowPositionals: true,
+  options: {
+    released: { type: 'string' },
+    parts: { type: 'string', default: ALL_PARTS.join() },
+    tiny: { type: 'boolean' },
+    commit: { type: 'string' },
+    out: { type: 'string', default: join(REPOSITORY, 'target/performance') },
+    publish: { type: 'boolean' },
+    render: { type: 'string' },
+    help: { type: 'boolean' },
+  },
+});
+const parts = options.parts.split(',');
+
+/** @type {(program: string, ...flags: string[]) => Promise<string>} */
+async function lastWordOf(program, ...flags) {
+  const { stdout, stderr } = await run(program, flags);
+  return String((stdout || stderr).trim().split(/\s/).at(-1));
+}
+
+/** @returns {Promise<Results['about']>} */
+async function describeRun() {
+  return {
+    date: new Date().toISOString().slice(0, 10),
+    commit: options.commit ?? await lastWordOf('git', '-C', REPOSITORY, 'describe', '--always', '--dirty', '--abbrev=8', '--exclude=*'),
+    version: await lastWordOf(join(programs, 'loop-hub'), '--version'),
+    release: options.released ? await lastWordOf(join(options.released, 'loop-hub'), '--version') : '',
+    nginx: parts.includes('watchers') ? String(/[\d.]+/.exec((await run(NGINX, ['-v'])).stderr)) : '',
+    node: process.versions.node,
+    processors: String(os.availableParallelism()),
+    model: os.cpus()[0].model,
+    memoryGib: (os.totalmem() / 2 ** 30).toFixed(1),
+    kernel: os.release().split('.', 2).join('.'),
+    fileSystem: await lastWordOf('df', '--output=fstype', options.out),
+  };
+}
+
+async function isMachineIdle() {
+  const busyMs = () => os.cpus().reduce((sum, { times }) => sum + times.user + times.nice + times.sys, 0);
+  const before = busyMs();
+  await sleep(1000);
+  return busyMs() - before < 1000 * IDLE_BELOW;
+}
+
+/**
+ * Runs one part, adds its figures to the results, and prints them.
+ * @param {string} name
+ * @param {Results} results
+ */
+async function runPart(name, results) {
+  console.log(`\n## ${name}\n`);
+  if (options.publish) await until('the machine is idle', isMachineIdle);
+
+  // The data is not in the temporary folder, which may be in memory, where a sync costs nothing.
+  const folder = await mkdtemp(join(options.out, `${name}-`));
+  try {
+    const [ms, figures] = await timed(() => PARTS[name].measure({ programs, released: options.released, folder, size: results.size }));
+    Object.assign(results, { [name]: figures });
+    const { tables, targets } = PARTS[name].report(results);
+    console.log([...Object.values(tables), [...targets, `${name} took ${Math.round(ms / 1000)} s`].join('\n')].join('\n\n'));
+  } catch (error) {
+    throw new Error(`${name} has failed; its data is kept in ${folder}`, { cause: error });
+  } finally {
+    await stopAll();
+  }
+  await rm(folder, { recursive: true });
+}
+
+async function measure() {
+  const isComplete = ALL_PARTS.every((name) => parts.includes(name)) && options.released;
+  assert.ok(!options.publish || (isComplete && !options.tiny), '--publish needs --released, all parts and the full size');
+  if (isComplete) await run('gnuplot', ['--version']);
+
+  await mkdir(options.out, { recursive: true });
+  const results = /** @type {Results} */ ({ about: await describeRun(), size: options.tiny ? SIZES.tiny : SIZES.full });
+  for (const name of parts) {
+    await runPart(name, results);
+    results.about.minutes = String(Math.ceil(process.uptime() / 60));
+    await writeFile(join(options.out, 'results.json'), JSON.stringify(results));
+  }
+  return results;
+}
+
+if (options.help || !(programs || options.render) || !parts.every((name) => ALL_PARTS.includes(name))) {
+  console.log(USAGE);
+  process.exit(options.help ? 0 : 2);
+}
+// A signal would otherwise skip the handler that ends the servers.
+for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exit(1));
+
+/** @type {Results} */
+const results = options.render ? JSON.parse(await readFile(options.render, 'utf8')) : await measure();
+if (ALL_PARTS.every((name) => name in results) && results.about.release) {
+  if (options.publish) assert.deepEqual(results.size, SIZES.full, '--publish needs the full size');
+  const reports = Object.values(PARTS).map((part) => part.report(results));
+  writePages(options.publish ? REPOSITORY : options.out, results, reports);
+} else {
+  assert.ok(!options.render, 'the pages need the results of all parts, and of a release');
+}
