@@ -313,7 +313,6 @@ fn read(
         );
     }
     let mib = options.memory_mib.map_or(available_mib, |asked| asked.min(available_mib));
-    options.log_engine.get_or_insert_with(|| MemoryBudget::default_log_engine(mib, &dir));
     let memory = options.memory_mib.insert(mib).saturating_mul(1 << 20);
     let browsers = options.connections_max.unwrap_or_else(|| Connections::browsers_for(memory));
     let connections = Connections::within(raise_open_files(), Some(browsers))?;

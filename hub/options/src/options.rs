@@ -102,8 +102,7 @@ pub struct Options {
     /// learned the new key: until then, anyone who has the old secret can pose as a hub
     #[arg(long, env = "LOOP_HUB_GROUP_SECRET_OLD", hide_env_values = true, help_heading = SECRETS)]
     pub group_secret_old: Option<String>,
-    /// Storage engine of the Raft log [default: that of the existing log; for a new one sled, or segment if
-    /// --memory-mib is below 1024]
+    /// Storage engine of the Raft log [default: sled]
     #[arg(long, env = "LOOP_HUB_LOG_ENGINE", help_heading = RAFT)]
     pub log_engine: Option<LogEngineKind>,
     /// Proxies on other machines in front of --http-listen, by address or network: "10.0.0.7,2001:db8::/64".

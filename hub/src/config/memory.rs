@@ -2,10 +2,6 @@
 
 use std::{fs, path::Path};
 
-use loop_hub_options::options::LogEngineKind;
-use loop_proto::hub_folder::LOG_FOLDER;
-use loop_raft_store::log_store::{Engine, stored_engine};
-
 use super::error::{ConfigError, invalid};
 
 pub(super) const MIB: u64 = 1 << 20;
@@ -14,8 +10,6 @@ pub(super) const MIB: u64 = 1 << 20;
 const BUDGET_MIB_MIN: u64 = 128;
 /// From here on every share but the windows' is at its maximum.
 const BUDGET_MIB_AMPLE: u64 = 4096;
-/// Under load, sled takes 30 to 60 MiB more than segment files, however small its cache is.
-const BUDGET_MIB_FOR_SLED: u64 = 1024;
 
 /// The memory that a hub may take. Each share is a limit of its own, which is seldom reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,16 +30,6 @@ impl MemoryBudget {
     /// The MiB that this process may take, or the least that a hub starts with.
     pub fn default_mib() -> u64 {
         (memory_limit() / MIB).max(BUDGET_MIB_MIN)
-    }
-
-    /// Returns the engine of the log in this data folder, or for a new log one that suits a budget of `mib`.
-    #[doc(hidden)]
-    pub fn default_log_engine(mib: u64, data_dir: &Path) -> LogEngineKind {
-        match stored_engine(&data_dir.join(LOG_FOLDER)) {
-            Some(Engine::Segment) => LogEngineKind::Segment,
-            None if mib < BUDGET_MIB_FOR_SLED => LogEngineKind::Segment,
-            Some(Engine::Sled) | None => LogEngineKind::Sled,
-        }
     }
 
     /// All of it.
@@ -116,20 +100,6 @@ mod tests {
         assert_eq!([shares(None), shares(Some(65_536))], [[512, 64, 512], [8192, 64, 512]]);
         assert_eq!(shares(Some(u64::MAX))[1..], [64, 512]);
         assert!(MemoryBudget::read(Some(127)).unwrap_err().to_string().contains("at least 128"));
-    }
-
-    #[test]
-    fn the_budget_chooses_the_engine_only_for_a_new_log() {
-        for (file, mib, expected) in [
-            ("other", 1023, LogEngineKind::Segment),
-            ("other", 1024, LogEngineKind::Sled),
-            ("sled-2", 256, LogEngineKind::Sled),
-            ("0000000001.seg", 4096, LogEngineKind::Segment),
-        ] {
-            let data = tempfile::tempdir().unwrap();
-            fs::create_dir_all(data.path().join(LOG_FOLDER).join(file)).unwrap();
-            assert_eq!(MemoryBudget::default_log_engine(mib, data.path()), expected, "{file}");
-        }
     }
 
     #[test]

@@ -191,17 +191,6 @@ fn open_engine(
     })
 }
 
-/// Returns the engine that has written the log in `dir`, if there is a log.
-#[doc(hidden)]
-pub fn stored_engine(dir: &Path) -> Option<Engine> {
-    if sled_engine::exists(dir) {
-        return Some(Engine::Sled);
-    }
-    let mut files = std::fs::read_dir(dir).ok()?.flatten();
-    let has_segment = files.any(|file| file.file_name().to_str().is_some_and(segment::is_segment_name));
-    has_segment.then_some(Engine::Segment)
-}
-
 /// Two logs in one directory would be two truths.
 fn refuse_other_engine(config: &LogStoreConfig, disk: &dyn Dir) -> Result<(), LogError> {
     let names = disk.list().map_err(LogError::io(&config.dir, "list the directory"))?;
