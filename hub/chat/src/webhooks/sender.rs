@@ -1,6 +1,6 @@
 //! The leader's work for webhooks and devices. Each queue has a future of its own, with its own schedule.
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, pin::pin, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use futures::{StreamExt, future::BoxFuture, stream::FuturesUnordered};
@@ -156,12 +156,16 @@ pub fn run(calls: Arc<Calls>, raft: HubRaftNode, io: Io, base_url: String) -> Bo
         };
         let (mut served, mut running) = (BTreeSet::new(), FuturesUnordered::new());
         loop {
-            tokio::select! {
-                biased;
-                Some(queue) = running.next() => {
-                    served.remove(&queue);
+            // Only a tick looks for new queues. A look after each finished queue would be quadratic in a backlog.
+            let mut tick = pin!(sender.calls.log.next_tick(CHECK_INTERVAL));
+            loop {
+                tokio::select! {
+                    biased;
+                    Some(queue) = running.next() => {
+                        served.remove(&queue);
+                    }
+                    () = &mut tick => break,
                 }
-                () = sender.calls.log.next_tick(CHECK_INTERVAL) => {}
             }
             if !raft.is_leader() || sender.calls.log.read(|state| state.sites().backups().is_drill) {
                 served.clear();
