@@ -76,7 +76,7 @@ impl Rules {
         let identity = token::verify(token.trim(), &keys, &site.site_id(), log.now().seconds());
         let identity =
             identity.map_err(|why| Refusal::new("invalid_token", format!("the token is refused: {why}")))?;
-        let user = || log.read(|state| user_with_subject(state, site, identity.subject));
+        let user = || log.read(|state| user_with_subject(state.sites(), site, identity.subject));
 
         // Only a person's first visit writes to the log. It gives them the user whom moderators can ban.
         if user().is_none() {
@@ -111,7 +111,7 @@ impl SiteRules for Rules {
 
     fn user_of(&self, site: Scope, sub: &str) -> Option<u32> {
         let subject = token::subject(&site.site_id(), sub);
-        self.sites.0.log.read(|state| user_with_subject(state, site, subject))
+        self.sites.0.log.read(|state| user_with_subject(state.sites(), site, subject))
     }
 
     fn may_stay(&self, site: Scope, user: u32, origin: Option<&str>) -> Result<(), Refusal> {
@@ -152,18 +152,20 @@ fn is_stale(log: &AgreedLog) -> bool {
     log.freshness().current_ago().is_none_or(|ago| ago > STALE_AFTER)
 }
 
-/// Returns the sites in which an entry has changed that [`check_access`] or [`check_origin`] reads. A new identity shuts nobody out.
+/// Returns the sites in which an entry has changed that [`check_access`] or [`check_origin`] reads.
 fn sites_to_check(before: &SiteTable, now: &SiteTable) -> BTreeSet<Scope> {
     let may_exclude = |key: &Key| match key.kind {
         Kind::Site | Kind::Ban => true,
-        Kind::Identity => before.get(key).is_some(),
+        // A first sign-on adds an identity and then completes it, which shuts nobody out.
+        Kind::Identity => user_with_subject(before, key.scope, key.id)
+            .is_some_and(|user| user_with_subject(now, key.scope, key.id) != Some(user)),
         _ => false,
     };
     now.changed_since(before).filter(may_exclude).map(|key| key.scope).collect()
 }
 
-fn user_with_subject(state: &HubState, site: Scope, subject: [u8; 16]) -> Option<u32> {
-    match &state.sites().get(&Key { scope: site, kind: Kind::Identity, id: subject })?.value {
+fn user_with_subject(sites: &SiteTable, site: Scope, subject: [u8; 16]) -> Option<u32> {
+    match &sites.get(&Key { scope: site, kind: Kind::Identity, id: subject })?.value {
         Value::Identity(known) => Some(known.user_id),
         _ => None,
     }
@@ -209,10 +211,33 @@ mod tests {
     use loop_raft_store::machine::{apply_command, bounds::Bounds, level, sites::Entry};
 
     use super::*;
+    use crate::test_site::{SITE, TestSite, conversation};
 
     fn store(scope: Scope, value: Value) -> Body {
         let store = vec![Entry::of(scope, value).to_wire()];
         Body::ChangeSites(v1::ChangeSites { scope: scope.to_bytes(), store, ..Default::default() })
+    }
+
+    #[test]
+    fn a_site_is_checked_only_after_a_change_that_can_shut_somebody_out() {
+        let identity = |sub: &str| Value::Identity(v1::SiteIdentity { user_id: 7, sub: sub.to_owned() });
+        let mut site = TestSite::new(false);
+        for (case, value, is_checked) in [
+            ("a new identity", identity(""), false),
+            ("its subject", identity("ann"), false),
+            ("a question", conversation(7, &[1], false), false),
+            ("a ban", Value::Ban(v1::SiteBan { user_id: 8, ..Default::default() }), true),
+            ("settings", Value::Site(Box::new(v1::SiteRecord { version: 2, ..Default::default() })), true),
+        ] {
+            let before = site.table();
+            site.store(value);
+            assert_eq!(site.table().changed_since(&before).count(), 1, "{case}");
+            assert_eq!(sites_to_check(&before, &site.table()).contains(&SITE), is_checked, "{case}");
+        }
+
+        let before = site.table();
+        site.remove(identity("ann"));
+        assert!(sites_to_check(&before, &site.table()).contains(&SITE));
     }
 
     #[test]

@@ -122,6 +122,8 @@ impl Realtime {
 
     /// Returns the members who are new, or whose site has changed. `changes` holds a version of the hub's state, so it goes with the last member.
     fn members_to_check(&self, changes: &mut Option<ChangedSites>) -> BTreeSet<ConnectionId> {
+        // They are taken first, so that the version which `changes` keeps has their identities.
+        let mut due: BTreeSet<ConnectionId> = self.state.lock().new_members.drain(..).collect();
         let has_members = self.state.lock().members.identified().next().is_some();
         let sites = if has_members && let Ok(rules) = self.rules() {
             changes.get_or_insert_with(|| rules.follow_changes())()
@@ -130,8 +132,7 @@ impl Realtime {
             None
         };
 
-        let mut state = self.state.lock();
-        let mut due: BTreeSet<ConnectionId> = state.new_members.drain(..).collect();
+        let state = self.state.lock();
         let Some(sites) = sites else { return state.members.identified().collect() };
         for key in sites.into_iter().flat_map(|site| site::keys(&state.members, site, None)) {
             due.extend(state.members.here(&key));
