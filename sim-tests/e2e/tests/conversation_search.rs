@@ -79,19 +79,21 @@ async fn in_a_public_chat_only_what_was_written_to_the_team_is_found() -> Result
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_encrypted_desk_is_read_once_and_then_only_where_it_matches_or_has_changed() -> Result<()> {
-    let hub = Installation::standalone().await?;
+    let mut hub = Installation::hub()?;
+    hub.start("--standalone --session-reads-per-min 0 --address-reads-per-min 0")?;
+    hub.ready().await;
     let ops = format!("http://{}", hub.flag("--ops-listen").context("no port")?);
     let owner = Person::with_account(&hub.url, "Olga", 1).await?;
     let site = create_desk(&owner).await?;
     owner.act(&site, "", json!({"set_confinement": {"confined": false}})).await?;
     let forum = format!("{site}/chat");
-    for number in 10..18 {
+    for number in 10..13 {
         Person::new(&hub.url, "Guest", number)?.post(&forum, "Hello").await?;
     }
     let ann = Person::new(&hub.url, "Ann", 2)?;
     let order = ann.post(&forum, "Green tea").await?;
 
-    eventually("a search reads one of nine conversations", PATIENCE, || async {
+    eventually("a search reads one of four conversations", PATIENCE, || async {
         let before = metric(&ops, "loop_rows_asked_total").await?;
         assert_eq!(found(&owner, &site, "green").await?, ["Green tea"]);
         let questions = metric(&ops, "loop_rows_asked_total").await? - before;

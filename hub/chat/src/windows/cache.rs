@@ -40,6 +40,11 @@ const SHRUNK_PARTS: usize = 4;
 /// Whoever uses the cache also makes room in it, so its limit falls in steps that hold nobody up.
 const SHRINK_STEP_BYTES: usize = 1 << 20;
 
+/// Returns the memory that the desks' search index may take beside windows of this size.
+fn desk_bytes_max(window_bytes: usize) -> usize {
+    window_bytes.max(WINDOW_BYTES_MIN) / 4
+}
+
 /// The loaded windows of one hub.
 pub struct WindowCache {
     pub(super) table: Mutex<Table>,
@@ -57,7 +62,7 @@ impl WindowCache {
     /// An empty cache of at most `bytes_max` bytes. Windows that are in use may always take [`WINDOW_BYTES_MIN`].
     pub fn new(state: StateReader, bytes_max: usize) -> Arc<Self> {
         let applied_through = state.read(HubState::newest).into();
-        let desks = Mutex::new(DeskIndex::new(bytes_max.max(WINDOW_BYTES_MIN) / 4));
+        let desks = Mutex::new(DeskIndex::new(desk_bytes_max(bytes_max)));
         Arc::new(Self {
             table: Mutex::default(),
             desks,
@@ -71,6 +76,8 @@ impl WindowCache {
     /// Gives up most of the cache's memory, until [`Self::restore_limit`] is called.
     #[doc(hidden)]
     pub async fn shrink(&self) {
+        self.desks.lock().set_limit(desk_bytes_max(self.bytes_max) / SHRUNK_PARTS);
+
         let target = self.bytes_max / SHRUNK_PARTS;
         while self.limit() > target {
             let (_, held) = self.table.lock().held();
@@ -84,6 +91,7 @@ impl WindowCache {
     /// Lets the cache grow to its full size again.
     #[doc(hidden)]
     pub fn restore_limit(&self) {
+        self.desks.lock().set_limit(desk_bytes_max(self.bytes_max));
         self.limit.store(self.bytes_max, Ordering::Relaxed);
     }
 

@@ -2,6 +2,7 @@
 //!
 //! Peers cannot search encrypted conversations, so the hub keeps a Bloom filter of each one in memory. A conversation that has not been
 //! read since its last change is *unread*, and passes every query. The index therefore never hides a match, however incomplete it is.
+//! Each change also wipes the conversation's filter, so nothing of a deleted text stays here.
 
 use std::collections::BTreeMap;
 
@@ -131,6 +132,12 @@ impl DeskIndex {
 
     pub fn clear(&mut self) {
         *self = Self::new(self.bytes_max);
+    }
+
+    /// Changes the limit, and drops the desks that no longer fit. They are then searched without an index.
+    pub fn set_limit(&mut self, bytes_max: usize) {
+        self.bytes_max = bytes_max;
+        self.make_room();
     }
 
     /// Returns its bytes, and their limit.
@@ -331,6 +338,32 @@ mod tests {
         read_all(&mut index);
         assert_eq!(candidates(&mut index, "cleo"), [3]);
         assert!(candidates(&mut index, "rhubarb").is_empty());
+    }
+
+    #[test]
+    fn the_index_gives_way_to_a_lower_limit_and_trusts_no_read_from_before() {
+        let (site, mut index) = desk(3, usize::MAX);
+        let begun = index.begin_reading(SITE);
+        index.set_limit(bytes_for(2));
+        assert_eq!(index.held().0, 0);
+
+        index.set_limit(usize::MAX);
+        index.open(SITE, site.table());
+        read(&mut index, begun);
+        assert_eq!(candidates(&mut index, "rhubarb"), [3, 2, 1]);
+    }
+
+    #[test]
+    fn nothing_of_a_removed_conversation_stays_in_its_filter() {
+        let (mut site, mut index) = desk(2, usize::MAX);
+        let passes_other_words =
+            |index: &DeskIndex| index.desks.peek(&SITE).unwrap().filters.passing("coffee").contains(&1);
+        read_all(&mut index);
+        assert!(!passes_other_words(&index));
+
+        site.remove(conversation(2, &[2], false));
+        index.follow(site.table());
+        assert!(passes_other_words(&index));
     }
 
     #[test]

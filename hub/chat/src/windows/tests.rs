@@ -172,7 +172,9 @@ async fn forums_of_which_nobody_sends_rows_take_no_more_places_than_there_are() 
 
     windows.cache.shrink().await;
     assert_eq!(windows.bytes(), WINDOW_BYTES_MIN / 4);
+    assert_eq!(windows.desk_index_bytes().1, WINDOW_BYTES_MIN / 16);
     windows.cache.restore_limit();
+    assert_eq!(windows.desk_index_bytes().1, WINDOW_BYTES_MIN / 4);
     windows.cache.enter(ForumId::new(u32::MAX).unwrap());
     assert_eq!(windows.bytes(), WINDOW_BYTES_MIN / 4 + SLOT_BYTES);
 }

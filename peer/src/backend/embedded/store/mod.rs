@@ -233,7 +233,7 @@ impl Store {
         self.read(|connection| rows::above(connection, (forum, after), limit, visit))
     }
 
-    /// Each author of each spelling of the wanted names, with their first message. `None`: they are too many.
+    /// Returns at least the first ten authors of each spelling of the wanted names. `None`: they are too many.
     pub fn holders(&self, query: &HolderQuery<'_>) -> Result<Option<Vec<v1::NameHolder>>, BackendError> {
         let found = self.noticed(self.read_at_once(|connection| {
             name_index::exists(connection)?.then(|| name_index::holders(connection, query)).transpose()
