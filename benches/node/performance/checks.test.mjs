@@ -7,7 +7,7 @@ import { test } from 'node:test';
 
 import { Ledger } from './ledger.mjs';
 import { withGenerated } from './pages.mjs';
-import { render } from './report.mjs';
+import { checkBudget, render } from './report.mjs';
 
 /** Starts a server with one forum, which answers its first posts with these statuses and does not store them. */
 async function startMock(context, ...statuses) {
@@ -52,6 +52,13 @@ test('a post that is told to wait is counted and sent again', async (context) =>
   await ledger.fill([port], 3, { onSlowDown });
   await ledger.verify(port);
   assert.equal(onSlowDown.mock.callCount(), 2);
+});
+
+test('a peak above the memory budget fails the run, in a step or in a task', () => {
+  const growth = (stepMib, taskMib) => ({ steps: [{ peakMib: stepMib }, { peakMib: 100 }], tasks: { backup: { peakMib: taskMib } } });
+  checkBudget(growth(256, 256));
+  assert.throws(() => checkBudget(growth(257, 100)), /used 257 MiB/);
+  assert.throws(() => checkBudget(growth(100, 257)), /used 257 MiB/);
 });
 
 test('pages have a place for their figures, and get no missing one', () => {

@@ -1,6 +1,8 @@
 // Fills a standalone server that has a small memory budget. Then it is killed, backed up, lost, and recovered from a peer's archive.
+import assert from 'node:assert/strict';
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 
 import { forumOf, userOf } from '../age_messages.mjs';
 import { peakMibOf, run, start, startStandalone, timed } from '../processes.mjs';
@@ -12,6 +14,8 @@ import { Ledger } from './ledger.mjs';
 export const BUDGET_MIB = 256;
 /** The second of these steps ends at a tenth of the messages. The first is not typical, because it creates the forums. */
 const STEPS = 20;
+/** A hub that keeps slowing its writers down would need hours for all steps. */
+const STEP_MS_MAX = 120_000;
 
 /**
  * @param {Hub} hub
@@ -26,8 +30,12 @@ async function fill(hub, data, ledger, total) {
     slowed += 1;
   };
   while (ledger.count < total) {
-    const [ms, waits] = await timed(() => ledger.fill([hub.port], ledger.count + total / STEPS, { onSlowDown }));
+    const posting = ledger.fill([hub.port], ledger.count + total / STEPS, { onSlowDown });
+    const [ms, waits] = await timed(() => Promise.race([posting, sleep(STEP_MS_MAX, null, { ref: false })]));
     const [, peakMib] = hub.memory();
+    console.log(`${ledger.count} messages: ${ms} ms, ${peakMib} MiB, ${slowed} requests told to wait so far`);
+    assert.ok(waits, 'the hub takes posts too slowly to be filled');
+
     // du reports an error if the hub deletes a file meanwhile, but still prints the sum.
     const { stdout } = await run('du', ['-sm', data]).catch((error) => error);
     steps.push({ messages: ledger.count, rate: (1000 * waits.length) / ms, peakMib, diskMib: parseInt(stdout, 10), slowed });
@@ -58,7 +66,7 @@ async function archive({ programs, folder }, hub, keyFile) {
 
   const switchedOn = JSON.parse(await hub.ctl('--json', 'archive', 'on'));
   await writeFile(keyFile, switchedOn.recovery_key, { mode: 0o600 });
-  await hub.ctl('archive', 'wait');
+  await hub.ctl('archive', 'wait', '--for=10min');
 }
 
 /** @param {Setup} setup */
@@ -77,17 +85,23 @@ export async function measureGrowth(setup) {
 
   /** @type {Record<string, { ms: number, peakMib: number }>} */
   const tasks = {};
+  /** @type {(name: string, cost: typeof tasks[string]) => void} */
+  const record = (name, cost) => {
+    tasks[name] = cost;
+    console.log(`${name}: ${cost.ms} ms, ${cost.peakMib} MiB`);
+  };
+
   const [restartMs, hub] = await timed(startHub);
-  tasks['restart after SIGKILL'] = { ms: restartMs, peakMib: hub.memory()[1] };
-  tasks['verified backup'] = await costOf(hub, () => hub.ctl('backup', join(folder, 'backup')));
-  tasks['first archive on a peer'] = await costOf(hub, () => archive(setup, hub, keyFile));
+  record('restart after SIGKILL', { ms: restartMs, peakMib: hub.memory()[1] });
+  record('verified backup', await costOf(hub, () => hub.ctl('backup', join(folder, 'backup'))));
+  record('first archive on a peer', await costOf(hub, () => archive(setup, hub, keyFile)));
   await hub.kill();
   await rm(data, { recursive: true });
 
   const recover = [...hub.flags, 'recover', `--key-file=${keyFile}`, '--yes'];
   const [ms, peakMib] = await timed(() => peakMibOf(join(programs, 'loop-hub'), recover));
-  tasks['recovery from that archive'] = { ms, peakMib };
+  record('recovery from that archive', { ms, peakMib });
   const recovered = await startHub();
-  tasks['reading every message back'] = await costOf(recovered, () => ledger.verify(recovered.port));
+  record('reading every message back', await costOf(recovered, () => ledger.verify(recovered.port)));
   return { steps, tasks };
 }

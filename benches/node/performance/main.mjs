@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import os from 'node:os';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 
@@ -11,7 +11,7 @@ import { measureCluster } from './cluster.mjs';
 import { measureDesk } from './desk.mjs';
 import { measureGrowth } from './growth.mjs';
 import { REPOSITORY, writePages } from './pages.mjs';
-import { reportCluster, reportDesk, reportGrowth, reportRequests, reportWatchers } from './report.mjs';
+import { checkBudget, reportCluster, reportDesk, reportGrowth, reportRequests, reportWatchers } from './report.mjs';
 import { measureRequests } from './requests.mjs';
 import { SIZES } from './rounds.mjs';
 import { measureWatchers, NGINX } from './watchers.mjs';
@@ -37,6 +37,7 @@ const USAGE = `Usage: node benches/node/performance/main.mjs PROGRAMS [OPTIONS]
   --commit NAME   the commit that PROGRAMS were built from [default: the checked-out one]
   --out DIR       the folder for data, results.json and a preview of the pages [default: target/performance]
   --publish       wait for an idle machine before each part, and write the pages into the repository
+  --resume        keep the results in --out, which must be of the same programs, and measure only the missing parts
   --render FILE   instead of measuring PROGRAMS, take the results.json of an earlier run`;
 
 /** A machine counts as idle while it uses less than this share of one processor. */
@@ -51,11 +52,15 @@ const { values: options, positionals: [programs] } = parseArgs({
     commit: { type: 'string' },
     out: { type: 'string', default: join(REPOSITORY, 'target/performance') },
     publish: { type: 'boolean' },
+    resume: { type: 'boolean' },
     render: { type: 'string' },
     help: { type: 'boolean' },
   },
 });
 const parts = options.parts.split(',');
+// nginx would look for a relative path in its own folder.
+const out = resolve(options.out);
+const resultsFile = join(out, 'results.json');
 
 /** @type {(program: string, ...flags: string[]) => Promise<string>} */
 async function lastWordOf(program, ...flags) {
@@ -70,13 +75,13 @@ async function describeRun() {
     commit: options.commit ?? await lastWordOf('git', '-C', REPOSITORY, 'describe', '--always', '--dirty', '--abbrev=8', '--exclude=*'),
     version: await lastWordOf(join(programs, 'loop-hub'), '--version'),
     release: options.released ? await lastWordOf(join(options.released, 'loop-hub'), '--version') : '',
-    nginx: parts.includes('watchers') ? String(/[\d.]+/.exec((await run(NGINX, ['-v'])).stderr)) : '',
+    nginx: await run(NGINX, ['-v']).then(({ stderr }) => String(/[\d.]+/.exec(stderr)), () => ''),
     node: process.versions.node,
     processors: String(os.availableParallelism()),
     model: os.cpus()[0].model,
     memoryGib: (os.totalmem() / 2 ** 30).toFixed(1),
     kernel: os.release().split('.', 2).join('.'),
-    fileSystem: await lastWordOf('df', '--output=fstype', options.out),
+    fileSystem: await lastWordOf('df', '--output=fstype', out),
   };
 }
 
@@ -88,7 +93,7 @@ async function isMachineIdle() {
 }
 
 /**
- * Runs one part, adds its figures to the results, and prints them.
+ * Runs one part, saves its figures with the results, and prints them.
  * @param {string} name
  * @param {Results} results
  */
@@ -97,10 +102,13 @@ async function runPart(name, results) {
   if (options.publish) await until('the machine is idle', isMachineIdle);
 
   // The data is not in the temporary folder, which may be in memory, where a sync costs nothing.
-  const folder = await mkdtemp(join(options.out, `${name}-`));
+  const folder = await mkdtemp(join(out, `${name}-`));
   try {
     const [ms, figures] = await timed(() => PARTS[name].measure({ programs, released: options.released, folder, size: results.size }));
     Object.assign(results, { [name]: figures });
+    results.durationMs += ms;
+    await writeFile(resultsFile, JSON.stringify(results));
+
     const { tables, targets } = PARTS[name].report(results);
     console.log([...Object.values(tables), [...targets, `${name} took ${Math.round(ms / 1000)} s`].join('\n')].join('\n\n'));
   } catch (error) {
@@ -111,18 +119,40 @@ async function runPart(name, results) {
   await rm(folder, { recursive: true });
 }
 
+/** @type {(file: string) => Promise<Results>} */
+const readResults = async (file) => JSON.parse(await readFile(file, 'utf8'));
+
+/** Returns results without figures, or those of the run that is resumed. */
+async function firstResults() {
+  const about = await describeRun();
+  const size = options.tiny ? SIZES.tiny : SIZES.full;
+  if (!options.resume) return /** @type {Results} */ ({ about, size, durationMs: 0 });
+
+  const saved = await readResults(resultsFile);
+  assert.deepEqual({ ...saved.about, date: about.date }, about, '--resume needs the same commit, release and machine');
+  assert.deepEqual(saved.size, size, '--resume needs the same size');
+  return saved;
+}
+
+/** A part that fails does not keep the others from being measured. */
 async function measure() {
   const isComplete = ALL_PARTS.every((name) => parts.includes(name)) && options.released;
   assert.ok(!options.publish || (isComplete && !options.tiny), '--publish needs --released, all parts and the full size');
   if (isComplete) await run('gnuplot', ['--version']);
 
-  await mkdir(options.out, { recursive: true });
-  const results = /** @type {Results} */ ({ about: await describeRun(), size: options.tiny ? SIZES.tiny : SIZES.full });
-  for (const name of parts) {
-    await runPart(name, results);
-    results.about.minutes = String(Math.ceil(process.uptime() / 60));
-    await writeFile(join(options.out, 'results.json'), JSON.stringify(results));
+  await mkdir(out, { recursive: true });
+  const results = await firstResults();
+  const failed = [];
+  for (const name of parts.filter((part) => !(part in results))) {
+    try {
+      await runPart(name, results);
+    } catch (error) {
+      console.error(error);
+      failed.push(name);
+    }
   }
+  assert.ok(failed.length === 0, `these parts have failed: ${failed}; --resume keeps the others`);
+  console.log(`\nThe figures are saved in ${resultsFile}`);
   return results;
 }
 
@@ -133,12 +163,13 @@ if (options.help || !(programs || options.render) || !parts.every((name) => ALL_
 // A signal would otherwise skip the handler that ends the servers.
 for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exit(1));
 
-/** @type {Results} */
-const results = options.render ? JSON.parse(await readFile(options.render, 'utf8')) : await measure();
+const results = options.render ? await readResults(options.render) : await measure();
 if (ALL_PARTS.every((name) => name in results) && results.about.release) {
   if (options.publish) assert.deepEqual(results.size, SIZES.full, '--publish needs the full size');
   const reports = Object.values(PARTS).map((part) => part.report(results));
-  writePages(options.publish ? REPOSITORY : options.out, results, reports);
+  writePages(options.publish ? REPOSITORY : out, results, reports);
 } else {
   assert.ok(!options.render, 'the pages need the results of all parts, and of a release');
 }
+// This comes last, because the pages must show a peak above the budget too.
+if (results.growth) checkBudget(results.growth);

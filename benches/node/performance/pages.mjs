@@ -31,6 +31,7 @@ export function withGenerated(path, text) {
  */
 export function writePages(root, results, reports) {
   const values = { ...results.about };
+  values.minutes = String(Math.ceil(results.durationMs / 60_000));
   for (const [name, value] of Object.entries(results.size)) values[name] = rounded(value);
   for (const report of reports) Object.assign(values, report.tables, report.figures);
   const rendered = (/** @type {string} */ name) => render(readFileSync(new URL(`templates/${name}.md.in`, import.meta.url), 'utf8'), values);

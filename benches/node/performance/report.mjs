@@ -9,6 +9,7 @@ import { median } from './rounds.mjs';
  * @typedef {object} Results
  * @property {Record<string, string>} about The commit, the hardware and the rivals.
  * @property {import('./rounds.mjs').Setup['size']} size
+ * @property {number} durationMs The time that all parts took.
  * @property {Awaited<ReturnType<typeof import('./requests.mjs').measureRequests>>} requests
  * @property {Awaited<ReturnType<typeof import('./growth.mjs').measureGrowth>>} growth
  * @property {Awaited<ReturnType<typeof import('./watchers.mjs').measureWatchers>>} watchers
@@ -95,6 +96,18 @@ export function reportRequests({ requests, about }) {
   return report;
 }
 
+/** @param {Results['growth']} growth */
+const highestPeakMib = ({ steps, tasks }) => Math.max(...valuesOf([...steps, ...Object.values(tasks)], 'peakMib'));
+
+/**
+ * Fails if the hub has used more than its memory budget. Unlike the other targets, that is a promise to operators.
+ * @param {Results['growth']} growth
+ */
+export function checkBudget(growth) {
+  const peakMib = highestPeakMib(growth);
+  assert.ok(peakMib <= BUDGET_MIB, `the hub used ${peakMib} MiB, which is more than its budget of ${BUDGET_MIB}`);
+}
+
 /** @type {(results: Results) => Report} */
 export function reportGrowth({ growth: { steps, tasks } }) {
   const [early, late] = [steps.slice(0, steps.length / 10), steps].map((passed) => ({
@@ -102,7 +115,7 @@ export function reportGrowth({ growth: { steps, tasks } }) {
     peakMib: Math.max(...valuesOf(passed, 'peakMib')),
     diskMib: Math.max(...valuesOf(passed, 'diskMib')),
   }));
-  const peakMib = Math.max(late.peakMib, ...valuesOf(Object.values(tasks), 'peakMib'));
+  const peakMib = highestPeakMib({ steps, tasks });
 
   const growthRows = [early, late].map((step) => [step.messages, step.rate, step.peakMib, step.diskMib, step.slowed].map(rounded));
   const sizingRows = [early, late].map((step) => [step.messages, step.messages / 10, step.peakMib, step.diskMib].map(rounded));
