@@ -1,6 +1,5 @@
 //! Raft among the hubs, over gRPC. Owns its configuration and its wire; what is agreed on is the machine's.
 
-mod backpressure;
 mod client;
 mod node;
 mod role;

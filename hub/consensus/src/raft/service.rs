@@ -18,7 +18,7 @@ use tonic::{
     service::{Routes, interceptor::InterceptedService},
 };
 
-use super::{backpressure::throttle, succession::Elections};
+use super::succession::Elections;
 use crate::group::HubDoor;
 
 /// Serves Raft to the other hubs.
@@ -51,8 +51,8 @@ impl RaftService for RaftGrpc {
                 }
                 std::future::ready(request.is_ok())
             })
-            .filter_map(|request| std::future::ready(request.ok()));
-        let requests = throttle(requests, self.raft.clone()).take_until(shutdown.cancelled_owned());
+            .filter_map(|request| std::future::ready(request.ok()))
+            .take_until(shutdown.cancelled_owned());
         let replies = self.raft.stream_append(requests).map(|result| match result {
             Ok(result) => Ok(append_reply(result)),
             Err(fatal) => Err(Status::internal(fatal.to_string())),
