@@ -59,6 +59,8 @@ async fn new_server(
         log_engine: Some(LogEngineKind::Segment),
         retained_records: Some(like.retained_records),
         memory_mib: Some(like.memory.bytes() >> 20),
+        // Nobody reads messages here, and the reader of the backup needs that share of the budget.
+        window_mib: Some(0),
         min_free_mib: Some(0),
         ..Options::default()
     })?;

@@ -106,6 +106,11 @@ impl Health {
         })
     }
 
+    /// Returns this hub's `--memory-mib` in bytes.
+    pub(crate) fn memory_budget_bytes(&self) -> Option<u64> {
+        self.memory.get().map(|memory| memory.budget_bytes)
+    }
+
     /// For how long a forum that has too few live copies has had too few; zero if that was not seen yet.
     pub fn below_for(&self, forum: ForumId) -> Duration {
         self.below.lock().for_how_long(forum, Instant::now()).unwrap_or_default()

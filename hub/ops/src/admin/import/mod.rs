@@ -9,6 +9,7 @@ mod forums;
 mod id_ranges;
 mod ids;
 mod merge;
+mod pace;
 mod people;
 mod piece;
 mod reclaim;
@@ -17,23 +18,17 @@ mod rows;
 mod sites;
 mod tombstones;
 
-use std::time::Duration;
-
 use loop_proto::v1::{self, import_part::Kind as Part};
 use loop_raft_store::machine::HubState;
 use prost::Message;
-use tokio::time::sleep;
 use tonic::Status;
 
-use self::piece::{FULL, Import, damaged};
 pub(super) use self::reclaim::lacks_saved_messages;
+use self::{
+    pace::let_peers_catch_up,
+    piece::{FULL, Import, damaged},
+};
 use super::context::AdminContext;
-
-/// With more bytes of records that peers lack, rows wait a moment: until then, those are in the memory of every hub.
-const BACKLOG_BYTES_MAX: usize = 16 << 20;
-const BACKLOG_PAUSE: Duration = Duration::from_millis(50);
-/// Peers that are away slow an import down, and do not stop it.
-const BACKLOG_PAUSES_MAX: u32 = 10;
 
 fn check_room(cx: &AdminContext) -> Result<(), Status> {
     if cx.log.is_short_of_disk() {
@@ -108,26 +103,6 @@ pub(super) async fn import(cx: &AdminContext, asked: v1::ImportRequest) -> Resul
         notes,
         ..Default::default()
     })
-}
-
-async fn let_peers_catch_up(cx: &AdminContext) {
-    let has_backlog = |state: &HubState| {
-        // This spares each of many small forums a walk through the records of those before it.
-        if state.counts().records_bytes <= BACKLOG_BYTES_MAX as u64 {
-            return false;
-        }
-        let mut bytes = 0;
-        state.records_after(state.durable_watermark()).any(|record| {
-            bytes += record.encoded.len();
-            bytes > BACKLOG_BYTES_MAX
-        })
-    };
-    for _ in 0..BACKLOG_PAUSES_MAX {
-        if !cx.log.read(has_backlog) {
-            break;
-        }
-        sleep(BACKLOG_PAUSE).await;
-    }
 }
 
 /// Whether the log takes no rows of old now. Looked at before anything is done: half of a piece would be done anew with each try.
