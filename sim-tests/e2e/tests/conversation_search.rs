@@ -79,9 +79,7 @@ async fn in_a_public_chat_only_what_was_written_to_the_team_is_found() -> Result
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_encrypted_desk_is_read_once_and_then_only_where_it_matches_or_has_changed() -> Result<()> {
-    let mut hub = Installation::hub()?;
-    hub.start("--standalone --session-reads-per-min 0 --address-reads-per-min 0")?;
-    hub.ready().await;
+    let hub = Installation::standalone().await?;
     let ops = format!("http://{}", hub.flag("--ops-listen").context("no port")?);
     let owner = Person::with_account(&hub.url, "Olga", 1).await?;
     let site = create_desk(&owner).await?;
