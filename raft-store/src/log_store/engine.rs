@@ -55,7 +55,7 @@ pub(crate) trait LogEngine: Send {
     fn flush(&mut self) -> Result<(), LogError>;
     /// Returns when everything so far survives a power cut.
     fn sync(&mut self) -> Result<(), LogError>;
-    /// Gives back the space of purged entries. Called after the purge is synced.
+    /// Gives back the space of purged entries, unless a compaction will. Called after the purge is synced.
     fn release(&mut self) -> Result<(), LogError>;
     /// Lets `release` delete every file that has been written so far, once the entries below `next` are purged.
     fn rotate(&mut self, next: u64) -> Result<(), LogError>;

@@ -1,12 +1,13 @@
 //! The log in sled 0.34.
 //!
 //! sled's own flush does not make anything durable (it starts writeback of the data, and no more); so after it we
-//! sync sled's file through a descriptor of our own. A tree holds 65,536 indexes; purging drops whole trees, since
-//! removing single keys costs seconds and memory. sled replays its own log in order, so that what survives a crash
-//! is a prefix of what was done.
+//! sync sled's file through a descriptor of our own. A tree holds 65,536 indexes. Purged entries go with the next
+//! compaction, or else as whole trees, since removing single keys costs seconds and memory. sled replays its own log
+//! in order, so that what survives a crash is a prefix of what was done.
 
 mod anew;
 mod damage;
+mod eviction;
 mod frame;
 mod generations;
 mod guard;
@@ -75,6 +76,8 @@ pub(super) struct SledEngine {
     last_generation: u64,
     cache_bytes: u64,
     successor: Option<Box<Successor>>,
+    /// Whether the last call of `compact` allowed a compaction to begin.
+    may_compact: bool,
 }
 
 /// The next generation.
@@ -154,6 +157,7 @@ impl SledEngine {
             last_generation: generation,
             cache_bytes,
             successor: None,
+            may_compact: false,
         };
         let recovered = engine.recover()?;
         engine.do_sync()?;
@@ -180,7 +184,6 @@ impl SledEngine {
             true
         })?;
         self.next = next;
-        self.do_release()?;
         Ok(Recovered { meta, first, next })
     }
 
@@ -252,19 +255,27 @@ impl SledEngine {
         for records in records.chunk_by(|a, b| a.index / TREE_INDEXES == b.index / TREE_INDEXES) {
             let tree = self.tree(records[0].index / TREE_INDEXES)?;
             let mut put = Ok(());
+            let mut written = Vec::new();
             if frame::has_parts(records) {
                 let mut batch = sled::Batch::default();
-                frame::encode(records, |key, value| batch.insert(key, value));
+                frame::encode(records, |key, value| {
+                    written.push((IVec::from(key), value.len()));
+                    batch.insert(key, value);
+                });
                 put = tree.apply_batch(batch);
             } else {
                 // Frames are whole by themselves, and sled keeps their order. A batch costs a write to the disk of its own.
                 frame::encode(records, |key, value| {
                     if put.is_ok() {
+                        written.push((IVec::from(key), value.len()));
                         put = tree.insert(key, value).map(drop);
                     }
                 });
             }
             put.map_err(|error| self.sled(error))?;
+            for (key, value_bytes) in written {
+                eviction::hasten(&tree, &key, value_bytes);
+            }
         }
         self.next = records.last().map_or(self.next, |last| last.index + 1);
         self.successor.as_mut().map_or(Ok(()), |successor| successor.append(records))
@@ -307,10 +318,15 @@ impl SledEngine {
 
     fn do_release(&mut self) -> Result<(), LogError> {
         self.switch_if_due()?;
-        // Writes would wait while trees are dropped one by one, and the switch deletes this whole database anyway.
-        if self.successor.is_some() {
+        // The switch to a successor deletes this whole database anyway.
+        if self.successor.is_some() || self.may_compact {
             return Ok(());
         }
+        self.drop_purged_trees()
+    }
+
+    /// This is the last resort, because sled reads a whole tree into memory to drop it, and writes wait meanwhile.
+    fn drop_purged_trees(&mut self) -> Result<(), LogError> {
         let home = self.first_kept / TREE_INDEXES;
         let gone: Vec<u64> = self.trees.read().range(..home).map(|(number, _)| *number).collect();
         for number in gone {
@@ -381,6 +397,7 @@ impl SledReader {
             let mut decoder = Decoder::default();
             for item in tree.range(begin..) {
                 let (key, value) = item.map_err(|error| sled_error(&self.dir, Some(next), error))?;
+                eviction::hasten(tree, &key, value.len());
                 let mut gap = None;
                 self.decode(&mut decoder, &key, &value, &mut |record| {
                     if go_on && record.index >= next {
@@ -518,6 +535,33 @@ fn sled_error(dir: &Path, index: Option<u64>, error: sled::Error) -> LogError {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// Returns how many bytes this thread has read from files.
+    fn bytes_read() -> u64 {
+        let counts = fs::read_to_string("/proc/thread-self/io").unwrap();
+        counts.lines().find_map(|line| line.strip_prefix("rchar: ")).unwrap().parse().unwrap()
+    }
+
+    /// Returns how many megabytes of the first tree are not in sled's cache.
+    fn uncached_mb(engine: &SledEngine) -> u64 {
+        let before = bytes_read();
+        engine.tree(0).unwrap().iter().for_each(drop);
+        (bytes_read() - before) / 1_000_000
+    }
+
+    #[test]
+    fn sled_caches_at_most_10_of_24_megabytes_that_were_written_or_read() {
+        let temp = tempfile::tempdir().unwrap();
+        let (mut engine, _) = SledEngine::open(temp.path(), 1 << 20).unwrap();
+        for index in 0..6200 {
+            engine.append(&[Record { index, bytes: vec![7; 3900].into() }]).unwrap();
+        }
+        engine.sync().unwrap();
+        assert!(uncached_mb(&engine) >= 14);
+
+        engine.sled_reader().walk(0..u64::MAX, |_| true).unwrap();
+        assert!(uncached_mb(&engine) >= 14);
+    }
 
     #[test]
     fn open_makes_a_missing_directory() {

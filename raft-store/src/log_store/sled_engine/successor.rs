@@ -20,6 +20,7 @@ impl SledEngine {
 
     /// Whether there are more steps. The log does not need a compaction, so one that fails is given up until more is purged.
     pub(super) fn do_compact(&mut self, may_begin: bool) -> Result<bool, LogError> {
+        self.may_compact = may_begin;
         match self.copy_some(may_begin) {
             Ok(true) => Ok(true),
             Ok(false) => self.switch_if_due().map(|()| false),
@@ -28,6 +29,7 @@ impl SledEngine {
                 self.first_stored = self.first_kept;
                 // What cannot be deleted now goes with the next attempt, or the next start.
                 let _ = self.abandon_successor();
+                self.drop_purged_trees()?;
                 Ok(false)
             }
         }
@@ -79,6 +81,7 @@ impl SledEngine {
         let is_due = |next: &mut Box<Successor>| next.backlog.is_none() && next.first <= self.first_kept;
         let Some(successor) = self.successor.take_if(is_due) else { return Ok(()) };
         let mut next = successor.engine;
+        next.may_compact = self.may_compact;
         (next.first_stored, next.next) = (successor.first, self.next);
         if let Some(meta) = self.meta_tree.get(META_KEY).map_err(|error| self.sled(error))? {
             next.do_save_meta(&read_meta(&meta).ok_or_else(|| self.damaged_meta())?)?;
@@ -193,6 +196,19 @@ mod tests {
         purge_below(&mut engine, 2000);
         assert!(all(&engine) == records(2000..2001, 1));
         assert_eq!(generations::list(temp.path()).unwrap(), [2]);
+    }
+
+    #[test]
+    fn purged_trees_are_dropped_only_while_no_compaction_may_begin() {
+        let temp = tempfile::tempdir().unwrap();
+        let (mut engine, _) = SledEngine::open(temp.path(), CACHE_BYTES).unwrap();
+        engine.append(&records(TREE_INDEXES - 1..TREE_INDEXES + 1, 1)).unwrap();
+        for (may_begin, trees) in [(true, 2), (false, 1)] {
+            assert!(!engine.compact(may_begin).unwrap());
+            purge_below(&mut engine, TREE_INDEXES);
+            assert_eq!(engine.trees.read().len(), trees);
+            assert!(all(&engine) == records(TREE_INDEXES..TREE_INDEXES + 1, 1));
+        }
     }
 
     #[test]
