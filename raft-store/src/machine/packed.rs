@@ -45,12 +45,6 @@ impl<K: Ord + Copy, V: Clone> PackedMap<K, V> {
         Some(&block[position(block, key).ok()?].1)
     }
 
-    pub fn get_mut(&mut self, key: &K) -> Option<&mut V> {
-        let (_, block) = self.blocks.get_prev_mut(key)?;
-        let at = position(block, key).ok()?;
-        Some(&mut Arc::make_mut(block)[at].1)
-    }
-
     /// The value it replaces, if there was one.
     pub fn insert(&mut self, key: K, value: V) -> Option<V> {
         let Some((_, block)) = self.blocks.get_prev_mut(&key) else {
@@ -133,8 +127,6 @@ mod tests {
                         Some(value) => prop_assert_eq!(map.insert(key, [value; 60]), plain.insert(key, [value; 60])),
                         None => prop_assert_eq!(map.remove(&key), plain.remove(&key)),
                     }
-                    let changed = [map.get_mut(&(key / 2)), plain.get_mut(&(key / 2))];
-                    changed.into_iter().flatten().for_each(|value| value[0] ^= 1);
                 }
                 copies.push((map.clone(), plain.clone()));
             }

@@ -57,12 +57,6 @@ impl<K: Keyed, V: Clone> SharedMap<K, V> {
         self.part(part(key))?.get(key)
     }
 
-    pub fn get_mut(&mut self, key: &K) -> Option<&mut V> {
-        // On the way to what is not there, nodes would be copied for nothing; so in `remove`.
-        self.get(key)?;
-        self.part_mut(part(key)).get_mut(key)
-    }
-
     /// The value it replaces, if there was one.
     pub fn insert(&mut self, key: K, value: V) -> Option<V> {
         let before = self.part_mut(part(&key)).insert(key, value);
@@ -71,6 +65,7 @@ impl<K: Keyed, V: Clone> SharedMap<K, V> {
     }
 
     pub fn remove(&mut self, key: &K) -> Option<V> {
+        // On the way to what is not there, nodes would be copied for nothing.
         self.get(key)?;
         self.len -= 1;
         self.part_mut(part(key)).remove(key)
@@ -169,10 +164,6 @@ mod tests {
                         prop_assert_eq!(map.insert(request(key), value), plain.insert(request(key), value));
                     }
                     None => prop_assert_eq!(map.remove(&request(key)), plain.remove(&request(key))),
-                }
-                if let Some(value) = map.get_mut(&request(key)) {
-                    *value = value.wrapping_add(1);
-                    plain.entry(request(key)).and_modify(|value| *value = value.wrapping_add(1));
                 }
             }
             for (map, plain) in [(map, plain), (copy, plain_copy)] {
