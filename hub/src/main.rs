@@ -8,7 +8,6 @@ use std::{
     os::unix::fs::DirBuilderExt,
     path::{Path, PathBuf},
     process::ExitCode,
-    sync::Arc,
     time::Duration,
 };
 
@@ -28,7 +27,6 @@ use loop_net::{
     paths::{self, Need},
     settings,
     signals::{StopSignals, ignore_reload_signals},
-    sizes::resident_bytes,
     systemd,
 };
 use metrics_exporter_prometheus::PrometheusBuilder;
@@ -197,7 +195,7 @@ fn try_main() -> anyhow::Result<ExitCode> {
     loop_hub_edge::prepare_assets(config.assist.is_some());
     let runtime = runtime(config.threads).context("cannot start the threads")?;
     let env = with_tls(Environment::new(Io::system()).with_helper(OWN_PROGRAM), &config)?;
-    let env = env.with_resident_bytes(Arc::new(resident_bytes));
+    let env = env.with_memory_meter(MemoryBudget::meter());
     runtime.block_on(async {
         let shutdown = CancellationToken::new();
         let signals = StopSignals::listen().context("cannot listen to signals")?;

@@ -90,7 +90,7 @@ const METRICS: &[(Kind, &str, &str)] = &[
     (
         Gauge,
         "loop_memory_pressure",
-        "0: this hub has enough memory; 1: it shrinks its cache; 2: it slows writers; 3: it stops them.",
+        "0: this hub has enough memory; 1: it shrinks its cache; 2: it slows writers; 3: it nearly stops them.",
     ),
     (Gauge, "loop_memory_state_bytes", "The memory of the replicated state, estimated."),
     (Gauge, "loop_memory_resident_bytes", "The memory of this hub's process."),

@@ -25,9 +25,21 @@ type OpenDir = dyn Fn(&Path) -> io::Result<Arc<dyn Dir>> + Send + Sync;
 /// Says how many bytes are free on the disk that a folder is on.
 pub type FreeBytes = dyn Fn(&Path) -> io::Result<u64> + Send + Sync;
 
+/// One measurement of the memory of the process.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug)]
+pub struct MemoryUse {
+    /// The resident memory that no file backs.
+    pub heap_bytes: u64,
+    /// The resident pages of the program's files, which the kernel can take back.
+    pub program_bytes: u64,
+    /// The limit of the machine or control group, at which the kernel ends the process.
+    pub limit_bytes: u64,
+}
+
 /// Measures the memory of the process.
 #[doc(hidden)]
-pub type ResidentBytes = dyn Fn() -> Option<u64> + Send + Sync;
+pub type MemoryMeter = dyn Fn() -> Option<MemoryUse> + Send + Sync;
 
 /// What the outside supplies. Cheap to clone.
 #[derive(Clone)]
@@ -38,7 +50,7 @@ pub struct Environment {
     plain: Io,
     open_dir: Arc<OpenDir>,
     free_bytes: Option<Arc<FreeBytes>>,
-    resident_bytes: Option<Arc<ResidentBytes>>,
+    memory_meter: Option<Arc<MemoryMeter>>,
     sink: Sink,
     witness: Option<Arc<dyn ApplySink>>,
     sizes: Option<Arc<TellSizes>>,
@@ -56,7 +68,7 @@ impl Environment {
             io,
             open_dir: Arc::new(open_dir),
             free_bytes: Some(Arc::new(disk::free)),
-            resident_bytes: None,
+            memory_meter: None,
             sink: Sink::Thread,
             witness: None,
             sizes: None,
@@ -80,14 +92,14 @@ impl Environment {
     /// Makes the hub keep to its memory budget, as `measure` sees it. This is only for a hub that has its process to itself.
     #[doc(hidden)]
     #[must_use]
-    pub fn with_resident_bytes(self, measure: Arc<ResidentBytes>) -> Self {
-        Self { resident_bytes: Some(measure), ..self }
+    pub fn with_memory_meter(self, measure: Arc<MemoryMeter>) -> Self {
+        Self { memory_meter: Some(measure), ..self }
     }
 
     /// Returns what measures the hub's memory, if the hub keeps to its budget.
     #[doc(hidden)]
-    pub fn resident_bytes(&self) -> Option<Arc<ResidentBytes>> {
-        self.resident_bytes.clone()
+    pub fn memory_meter(&self) -> Option<Arc<MemoryMeter>> {
+        self.memory_meter.clone()
     }
 
     /// The same, and `witness` is told what this hub applies, before anybody else is.

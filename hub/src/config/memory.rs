@@ -1,6 +1,9 @@
 //! How much memory this process may take, and the share of each cache and buffer.
 
-use std::{fs, path::Path};
+use std::{fs, path::Path, sync::Arc};
+
+use loop_hub_consensus::environment::{MemoryMeter, MemoryUse};
+use loop_net::sizes::process_sizes;
 
 use super::error::{ConfigError, invalid};
 
@@ -32,6 +35,16 @@ impl MemoryBudget {
         (memory_limit() / MIB).max(BUDGET_MIB_MIN)
     }
 
+    /// Returns what measures the memory of this process.
+    #[doc(hidden)]
+    pub fn meter() -> Arc<MemoryMeter> {
+        let limit_bytes = memory_limit();
+        Arc::new(move || {
+            let [heap, program] = process_sizes(["RssAnon:", "RssFile:"])?;
+            Some(MemoryUse { heap_bytes: heap?, program_bytes: program?, limit_bytes })
+        })
+    }
+
     /// All of it.
     pub const fn bytes(self) -> u64 {
         self.mib.saturating_mul(MIB)
@@ -49,6 +62,11 @@ impl MemoryBudget {
     /// For each of: published files, form bodies, uploads, relayed messages of devices, and the anchor's forums.
     pub(crate) fn cache(self) -> usize {
         self.share(16, 64)
+    }
+
+    /// Returns the share for the newest entries of the Raft log.
+    pub(crate) fn log_cache(self) -> usize {
+        self.share(128, 8)
     }
 
     /// For answers that slow browsers have not taken yet.
@@ -100,6 +118,12 @@ mod tests {
         assert_eq!([shares(None), shares(Some(65_536))], [[512, 64, 512], [8192, 64, 512]]);
         assert_eq!(shares(Some(u64::MAX))[1..], [64, 512]);
         assert!(MemoryBudget::read(Some(127)).unwrap_err().to_string().contains("at least 128"));
+    }
+
+    #[test]
+    fn this_process_can_be_measured() {
+        let used = MemoryBudget::meter()().unwrap();
+        assert!((64 << 10..used.limit_bytes).contains(&used.heap_bytes), "{used:?}");
     }
 
     #[test]

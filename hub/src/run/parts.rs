@@ -45,7 +45,7 @@ use tokio_util::sync::CancellationToken;
 use super::{beside::beside, device_papers::DevicePapers, following::follow_leader, mounts, people::People};
 use crate::{
     api::{BundledPackage, HubChatAdmin, HubGateway},
-    config::HubConfig,
+    config::{HubConfig, MemoryBudget},
     environment::Environment,
     error::HubError,
 };
@@ -94,7 +94,7 @@ pub(super) async fn open(
 ) -> Result<Parts, HubError> {
     let (io, consensus, fleet) = (env.io.clone(), Arc::new(config.consensus()), Arc::new(config.fleet()));
     let unusable = |error| HubError::data(&config.data_dir, error);
-    let (log_dir, folder, storage) = open_data(&consensus, &env).map_err(unusable)?;
+    let (log_dir, folder, storage) = open_data(&consensus, config.memory, &env).map_err(unusable)?;
     let (state, scrubber) = (storage.state(), storage.scrubber());
     let mesh = Mesh::new(known_hubs(&config, &io, &folder, &storage), mounts::realtime(&config, &io));
     let browsers = Browsers::default();
@@ -193,6 +193,7 @@ fn transfer(log: &AgreedLog, mesh: &Mesh, shutdown: &CancellationToken) -> Trans
 /// Locks the data folder, checks whose it is, and opens the log and the newest snapshot.
 fn open_data(
     config: &ConsensusConfig,
+    memory: MemoryBudget,
     env: &Environment,
 ) -> io::Result<(Arc<dyn Dir>, Arc<Folder>, Storage)> {
     let log_dir = raft::open_log_dir(config, env)?;
@@ -201,7 +202,8 @@ fn open_data(
     env.io.fill_random(&mut new_id);
     // Not 0, which is none.
     let folder = Folder::open(log_dir.clone(), config.hub_id.get(), u64::from_be_bytes(new_id) | 1)?;
-    Ok((log_dir.clone(), Arc::new(folder), Storage::open(config, env, log_dir)?))
+    let storage = Storage::open_within(config, env, log_dir.clone(), memory.log_cache())?;
+    Ok((log_dir, Arc::new(folder), storage))
 }
 
 /// The hubs that flags and file name.

@@ -2,10 +2,14 @@
 
 use std::sync::{
     Arc,
-    atomic::{AtomicU64, Ordering},
+    atomic::{AtomicU32, AtomicU64, Ordering},
 };
 
-use loop_hub::{config::Options, environment::Environment};
+use futures::future::join_all;
+use loop_hub::{
+    config::Options,
+    environment::{Environment, MemoryUse},
+};
 use loop_net::io::Io;
 
 use crate::{
@@ -38,33 +42,54 @@ async fn count_messages(hub: &LoneHub) -> usize {
     list.matches("hello").count()
 }
 
+/// Sends ten new posts to another forum at once, and returns how many were refused for lack of memory.
+async fn refused_of_ten(hub: &LoneHub) -> usize {
+    static NEXT: AtomicU32 = AtomicU32::new(100);
+    let post = |_| async { hub.get(&hello("ajps_crowd", NEXT.fetch_add(1, Ordering::Relaxed))).await };
+    let answers = join_all((0..10).map(post)).await;
+    answers.iter().filter(|(status, answer)| *status == 503 && answer.contains("short of memory")).count()
+}
+
 #[tokio::test(flavor = "multi_thread")]
-async fn a_hub_at_its_budget_refuses_only_new_messages_and_says_so_until_it_has_memory() {
+async fn a_hub_that_is_short_of_memory_slows_only_new_messages_and_says_so() {
     let folder = tempfile::tempdir().unwrap();
-    let resident_mib = Arc::new(AtomicU64::new(820));
-    let measured = resident_mib.clone();
-    let env = Environment::new(Io::system())
-        .with_resident_bytes(Arc::new(move || Some(measured.load(Ordering::Relaxed) << 20)));
+    let heap_mib = Arc::new(AtomicU64::new(1500));
+    let measured = heap_mib.clone();
+    let meter = move || {
+        let heap_bytes = measured.load(Ordering::Relaxed) << 20;
+        Some(MemoryUse { heap_bytes, program_bytes: 0, limit_bytes: 2000 << 20 })
+    };
+    let env = Environment::new(Io::system()).with_memory_meter(Arc::new(meter));
     let options = Options { memory_mib: Some(1000), anchor: Some(true), ..Options::default() };
     let hub = LoneHub::start_with(options, folder.path(), env).await;
-    status_with(&hub, "h1 is short of memory, so it caches fewer messages").await;
+    status_with(&hub, "h1 is short of memory, so each hub takes only 100 writes").await;
     post_eventually(&hub, 1).await;
+    assert_eq!(refused_of_ten(&hub).await, 0, "a hub above its budget still serves a usual load");
 
-    resident_mib.store(960, Ordering::Relaxed);
-    let status = status_with(&hub, "it takes no new messages").await;
+    heap_mib.store(1950, Ordering::Relaxed);
+    let status = status_with(&hub, "it takes only 5 writes").await;
     assert!(status.contains("a higher --memory-mib"), "{status}");
-    let (code, answer) = hub.get(&hello(FORUM, 2)).await;
-    assert!(code == 503 && answer.contains("short of memory"), "{code} {answer}");
-    status_with(&hub, "writers were told to wait once").await;
+    eventually(|| async {
+        if refused_of_ten(&hub).await > 0 { Ok(()) } else { Err("no post was refused".to_owned()) }
+    })
+    .await;
+    status_with(&hub, "writers were told to wait").await;
 
-    assert_eq!(hub.get(&hello(FORUM, 1)).await.0, 200, "a retry learns its outcome");
     assert_eq!(count_messages(&hub).await, 1);
+    for _ in 0..3 {
+        assert_eq!(hub.get(&hello(FORUM, 1)).await.0, 200, "a retry learns its outcome");
+    }
+    post_eventually(&hub, 2).await;
     let deletion = format!("/de.php?passcode={FORUM}&ses=session{:020}&mid=2867", 1);
     assert_eq!(hub.get(&deletion).await.0, 200);
-    assert_eq!(count_messages(&hub).await, 0);
+    assert_eq!(count_messages(&hub).await, 1);
 
-    resident_mib.store(500, Ordering::Relaxed);
-    post_eventually(&hub, 2).await;
-    assert!(!ctl(&hub, "status --json").await.1.contains("short of memory"));
+    heap_mib.store(500, Ordering::Relaxed);
+    eventually(|| async {
+        let (_, status) = ctl(&hub, "status --json").await;
+        if status.contains("short of memory") { Err(status) } else { Ok(()) }
+    })
+    .await;
+    assert_eq!(refused_of_ten(&hub).await, 0);
     hub.stop().await;
 }

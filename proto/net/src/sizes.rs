@@ -23,8 +23,17 @@ pub type TellSizes = dyn Fn(&[ResourceUsage]) + Send + Sync;
 
 /// The memory of this process, on Linux; elsewhere it is unknown.
 pub fn resident_bytes() -> Option<u64> {
+    let [resident] = process_sizes(["VmRSS:"])?;
+    resident
+}
+
+/// Reads these fields of `/proc/self/status`, in bytes.
+#[doc(hidden)]
+pub fn process_sizes<const N: usize>(fields: [&str; N]) -> Option<[Option<u64>; N]> {
     // Not `statm`, which counts pages: on ARM they have 4, 16 or 64 KiB.
     let status = std::fs::read_to_string("/proc/self/status").ok()?;
-    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
-    Some(line.split_ascii_whitespace().next()?.parse::<u64>().ok()?.saturating_mul(1024))
+    Some(fields.map(|field| {
+        let line = status.lines().find_map(|line| line.strip_prefix(field))?;
+        Some(line.split_ascii_whitespace().next()?.parse::<u64>().ok()?.saturating_mul(1024))
+    }))
 }

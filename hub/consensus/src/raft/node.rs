@@ -44,9 +44,21 @@ pub struct Storage {
 impl Storage {
     /// Opens both.
     pub fn open(config: &ConsensusConfig, env: &Environment, log_dir: Arc<dyn Dir>) -> io::Result<Self> {
+        Self::open_within(config, env, log_dir, usize::MAX)
+    }
+
+    /// Does the same as [`Self::open`], but caches at most `cache_bytes` of the newest entries.
+    #[doc(hidden)]
+    pub fn open_within(
+        config: &ConsensusConfig,
+        env: &Environment,
+        log_dir: Arc<dyn Dir>,
+        cache_bytes: usize,
+    ) -> io::Result<Self> {
         let dir = open_dir(env, &config.data_dir.join(SNAPSHOT_FOLDER), "the snapshots")?;
         let restored = Restored::open(dir, env.sink(), HubState::new(Bounds::STANDARD), config.known_level)?;
-        let log_config = LogStoreConfig::new(log_path(config), config.log_engine);
+        let mut log_config = LogStoreConfig::new(log_path(config), config.log_engine);
+        log_config.cache_bytes = log_config.cache_bytes.min(cache_bytes);
         let log = log_store::open_on(log_config, log_dir, env.sink()).map_err(io::Error::other)?;
         Ok(Self { restored, log })
     }

@@ -66,22 +66,21 @@ impl Health {
     pub(super) fn memory_problem(&self) -> Option<Problem> {
         let pressure = self.mesh.group.memory.pressure();
         let effect = match pressure {
-            Pressure::None => return None,
-            Pressure::ShrinkCaches => {
-                "it caches fewer messages, and peers that were away may have to copy their forums again"
+            Pressure::None | Pressure::ShrinkCaches => return None,
+            Pressure::SlowWrites => {
+                "each hub takes only 100 writes a second, and peers that were away may have to copy their forums again"
             }
-            Pressure::SlowWrites => "all hubs slow their writers down",
-            Pressure::StopWrites => "it takes no new messages, although people can read and delete",
+            Pressure::TrickleWrites => "it takes only 5 writes a second, and the system may soon end it",
         };
         let memory = self.memory()?;
         let text = format!(
-            "h{} is short of memory, so {effect}. Its budget is {} MiB ({}): restart it with a higher --memory-mib if the machine has \
-             more, or with a lower --connections-max and --window-mib",
+            "h{} is short of memory, so {effect}. Its budget is {} MiB ({}): give it more memory and a higher --memory-mib, or \
+             lower --connections-max and --window-mib",
             self.mesh.group.own_id(),
             memory.budget_bytes / MIB,
             largest_tables(&memory)
         );
-        Some(Problem { text, is_urgent: pressure >= Pressure::SlowWrites })
+        Some(Problem { text, is_urgent: pressure == Pressure::TrickleWrites })
     }
 
     /// Sets the gauges too.
@@ -103,7 +102,7 @@ fn warning(own: u64, memory: &v1::MemoryStatus, others: &[(u64, u64)]) -> Option
     (memory.state_bytes > smallest / 2).then(|| {
         format!(
             "the replicated state takes about {} MiB ({}), more than half of the {} MiB of h{hub}: give that hub more memory and a \
-             higher --memory-mib before it has to refuse new messages",
+             higher --memory-mib before it has to slow writers down",
             memory.state_bytes / MIB,
             largest_tables(memory),
             smallest / MIB

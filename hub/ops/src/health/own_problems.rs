@@ -108,7 +108,6 @@ impl Health {
             hub_id: self.mesh.group.own_id(),
             urgent,
             not_urgent,
-            shrinks_caches: pressure >= Pressure::ShrinkCaches,
             slows_writes: pressure >= Pressure::SlowWrites,
         }
     }
