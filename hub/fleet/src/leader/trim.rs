@@ -75,7 +75,7 @@ impl Trimming {
             let slowest =
                 slowest(state.peers().map(|peer| peer.id).filter(waited_for), |peer| watch.cursor(peer));
             let unaffordable =
-                if is_short_of_memory { state.trimmed_through() + excess(&state.counts()) } else { 0 };
+                if is_short_of_memory { unaffordable_through(state, watch, present) } else { 0 };
             let through =
                 slowest.unwrap_or(kept).max(unaffordable).min(kept).min(state.newest().saturating_sub(keep));
             let trims = through >= state.trimmed_through() + worth;
@@ -148,6 +148,17 @@ impl Trimming {
 fn worth_and_keep(counts: &Counts) -> (u64, u64) {
     let keep = KEEP.min(KEEP_BYTES * counts.records.max(1) as u64 / counts.records_bytes.max(1));
     ((TRIM_MIN * keep / KEEP).max(1), keep)
+}
+
+/// Returns the last record that goes for lack of memory. A peer that is taking a copy keeps its records, or it might never finish.
+fn unaffordable_through(state: &HubState, watch: &Watch, present: &Present) -> u64 {
+    let excess = excess(&state.counts());
+    if excess == 0 {
+        return 0;
+    }
+    let seeding = present.peers.keys().copied().filter(|peer| is_seeding(state, *peer));
+    let needed_after = slowest(seeding, |peer| watch.cursor(peer)).unwrap_or(u64::MAX);
+    needed_after.min(state.trimmed_through() + excess)
 }
 
 /// Returns about how many records must go so that the others fit into [`KEEP_BYTES`].

@@ -78,6 +78,8 @@ pub(super) struct SledEngine {
     successor: Option<Box<Successor>>,
     /// Whether the last call of `compact` allowed a compaction to begin.
     may_compact: bool,
+    /// Whether a compaction has failed since the last purge.
+    has_compaction_failed: bool,
 }
 
 /// The next generation.
@@ -158,6 +160,7 @@ impl SledEngine {
             cache_bytes,
             successor: None,
             may_compact: false,
+            has_compaction_failed: false,
         };
         let recovered = engine.recover()?;
         engine.do_sync()?;
@@ -318,8 +321,9 @@ impl SledEngine {
 
     fn do_release(&mut self) -> Result<(), LogError> {
         self.switch_if_due()?;
+        let has_failed = std::mem::take(&mut self.has_compaction_failed);
         // The switch to a successor deletes this whole database anyway.
-        if self.successor.is_some() || self.may_compact {
+        if self.successor.is_some() || (self.may_compact && !has_failed) {
             return Ok(());
         }
         self.drop_purged_trees()

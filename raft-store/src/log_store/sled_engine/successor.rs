@@ -20,7 +20,12 @@ impl SledEngine {
 
     /// Whether there are more steps. The log does not need a compaction, so one that fails is given up until more is purged.
     pub(super) fn do_compact(&mut self, may_begin: bool) -> Result<bool, LogError> {
+        if self.may_compact && !may_begin && self.successor.is_none() {
+            // The disk has become short, so no compaction will free the room of these trees.
+            self.drop_purged_trees()?;
+        }
         self.may_compact = may_begin;
+
         match self.copy_some(may_begin) {
             Ok(true) => Ok(true),
             Ok(false) => self.switch_if_due().map(|()| false),
@@ -29,7 +34,7 @@ impl SledEngine {
                 self.first_stored = self.first_kept;
                 // What cannot be deleted now goes with the next attempt, or the next start.
                 let _ = self.abandon_successor();
-                self.drop_purged_trees()?;
+                self.has_compaction_failed = true;
                 Ok(false)
             }
         }
