@@ -288,7 +288,8 @@ fn read_group(
 ) -> Result<(HubId, Listen, BTreeMap<u64, HubAddrs>), ConfigError> {
     let Some(hub_id) = HubId::new(options.node_id.unwrap_or(0)) else {
         return invalid(
-            "--node-id is missing: give every hub a number of its own, from 1. For a complete server on one machine, give --standalone",
+            "--node-id is missing: give every hub a number of its own, from 1. For a complete server on one machine, give --standalone. \
+             With the Debian package, give --config /etc/loop-hub/loop-hub.toml",
         );
     };
     let listen = Listen::read(options, insecure)?;
