@@ -34,7 +34,7 @@ impl Health {
         })
     }
 
-    /// Returns whether this hub's anchor does not run, or may have lost subscriptions.
+    /// Returns whether this hub's anchor may have lost subscriptions.
     pub(crate) fn has_anchor_problem(&self) -> bool {
         self.anchor_problem.lock().is_some()
     }
