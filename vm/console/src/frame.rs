@@ -351,7 +351,7 @@ mod tests {
     /// A machine that has joined, and is well.
     fn a_member() -> Seen {
         Seen {
-            version: "0.2.0".to_owned(),
+            version: "x.y.z".to_owned(),
             has_network: true,
             peer: Some(4),
             forums: Some(12),
