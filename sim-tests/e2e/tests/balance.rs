@@ -129,11 +129,29 @@ async fn shared_evenly(system: &System, count: usize) -> Result<()> {
     Ok(())
 }
 
+/// A forum is busy from 30 requests a second on. A loaded machine does not reach that with posts, but reads cost far less.
+async fn start_readers(hub: &str, forum: &str) -> Result<JoinSet<()>> {
+    let visitor = Visitor::open(hub, forum).await?;
+    let mut readers = JoinSet::new();
+    for _ in 0..AT_ONCE {
+        let visitor = visitor.clone();
+        let hub = hub.to_owned();
+        readers.spawn(async move {
+            loop {
+                // Only the load matters here.
+                let _ = visitor.read(&hub, 1).await;
+            }
+        });
+    }
+    Ok(readers)
+}
+
 async fn relieved(system: &System, busy: &str) -> Result<()> {
     let before = forums(system).await?;
     let moved_before = system.admin()?.invitations(false, 10_000).await?.len();
-    let load = Load { writers: 16, messages: 100_000, ..Load::new(busy, "busy") };
+    let load = Load { writers: 2, messages: 100_000, ..Load::new(busy, "busy") };
     let writing = Writing::start(&load, &system.hubs()).await?;
+    let reading = start_readers(&system.hub(0), busy).await?;
     let forum_id = system.forum(busy).await?.forum_id;
     eventually("on four peers", REST_WITHIN, || async {
         let assignment = system.forum(busy).await.map_err(|error| error.to_string())?.assignment;
@@ -142,6 +160,7 @@ async fn relieved(system: &System, busy: &str) -> Result<()> {
     })
     .await;
     drop(writing);
+    drop(reading);
     let since = new_invitations(system, moved_before).await?;
     let for_busy =
         since.iter().filter(|i| i.forum_id == forum_id && i.cause() == InvitationCause::Busy).count();
