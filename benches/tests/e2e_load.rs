@@ -68,7 +68,8 @@ fn assert_rows(rows: &[Value], systems: &[&str], workloads: &[&str]) {
 }
 
 const SUITE: &str = "--seconds 0.7 --warmup 0.1 --in-flight 8";
-const MIGRATE: &str = "migrate --messages 200 --writes 50 --reads 50 --quiet 1";
+/// The requests come at fixed rates, which a loaded machine must be able to serve, or they queue up and time out.
+const MIGRATE: &str = "migrate --messages 200 --writes 10 --reads 20 --quiet 1";
 const READS: &str =
     "reads --rounds 1 --messages 30 --many 4 --messages-each 30 --seconds 0.5 --warmup 0.1 --in-flight 8";
 const OBSERVERS: &str = "observers --observers 1,2 --messages 30 --seconds 0.5 --warmup 0.1 --in-flight 4";

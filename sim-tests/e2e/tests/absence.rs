@@ -49,6 +49,8 @@ async fn two_leaders_fall_while_a_peer_is_away_and_its_grace_ends_when_it_would_
     let mut fell_after = Duration::ZERO;
     for at in KILLED_AT {
         sleep_until(began_at + at).await;
+        // The hub that fell first must be back, or the group would spend much of the grace without a majority.
+        system.cluster.wait_ready().await?;
         let leader = system.leader().await?;
         system.cluster.kill(leader).await?;
         fell_after = began_at.elapsed();
