@@ -118,6 +118,19 @@ pub async fn reports(hub: &Installation, code: i32, text: &str) {
     .await;
 }
 
+/// Starts a standalone hub whose tapped peers cannot bypass their wires when they reconnect.
+///
+/// The hub announces a short form of 127.0.0.1. A peer takes that for another machine, which it never calls without TLS.
+pub async fn start_hub_for_taps(flags: &str) -> Result<Installation> {
+    let mut hub = Installation::hub()?;
+    let grpc = hub.flag("--grpc-listen").context("no port")?.replace("127.0.0.1", "127.0.1");
+    let http = hub.flag("--http-listen").context("no port")?;
+    let addresses = format!("--cluster 1={grpc}/{http} --public-url {}", hub.url);
+    hub.start(&format!("--standalone {addresses} {flags}"))?;
+    hub.ready().await;
+    Ok(hub)
+}
+
 /// Starts a peer that has joined again without TLS, behind a wire that keeps all bytes.
 pub async fn tap(hub: &Installation, peer: Installation) -> Result<(Installation, Wire)> {
     eventually("connected", PATIENCE, || async { peer.log().find(" connected").context("not yet") }).await;
@@ -133,7 +146,7 @@ pub async fn tap(hub: &Installation, peer: Installation) -> Result<(Installation
 #[tokio::test(flavor = "multi_thread")]
 async fn one_peer_that_can_read_nothing_brings_everything_back() -> Result<()> {
     let (sink, scrap) = (Sink::start().await?, tempfile::tempdir()?);
-    let mut hub = sink.hub().await?;
+    let mut hub = start_hub_for_taps(&sink.mail_flags()).await?;
     let (owner, ann) =
         (Person::with_account(&hub.url, "Olga", 1).await?, Person::new(&hub.url, "Annabel", 2)?);
     let desk = create_desk(&owner).await?;

@@ -22,7 +22,7 @@ use loop_sim_tests::{
 use serde_json::{Value, json};
 
 use crate::{
-    archive::tap,
+    archive::{start_hub_for_taps, tap},
     desks::{conversations, create_desk},
     erasure::files_with,
     own_server::OwnServer,
@@ -99,10 +99,8 @@ async fn volunteers_neither_receive_nor_store_private_text() -> Result<()> {
 impl Server {
     async fn start() -> Result<Self> {
         let php = OwnServer::start().await?;
-        let mut hub = Installation::hub()?;
         // The PHP peer is the primary of its forums, so it executes all that peers may execute.
-        hub.start("--standalone --plugin-peers p2 --takeover-ms 5000")?;
-        hub.ready().await;
+        let hub = start_hub_for_taps("--plugin-peers p2 --takeover-ms 5000").await?;
         let with_php =
             format!("--backend php --mysql-url {} --php-url http://{}/loop-server", php.url, php.address);
         let volunteers = [
@@ -306,7 +304,6 @@ impl Server {
     }
 
     async fn reads_after_restart(&mut self) -> Result<()> {
-        // A peer that loses its hub would go on at the hub's own address, and so bypass its wire.
         for volunteer in &mut self.volunteers {
             volunteer.peer.kill().await?;
         }
