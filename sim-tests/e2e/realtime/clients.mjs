@@ -23,6 +23,8 @@ export const TRANSPORTS = {
 
 // Longest wait for what must come. What must not come is waited for by sending something behind it.
 const WITHIN = 20_000;
+/** This wait includes the start of an interpreter, which is slow on a loaded machine. */
+export const WITH_START = 120_000;
 
 const open = new Set();
 
@@ -100,12 +102,12 @@ export class Client {
   }
 }
 
-export async function until(what, holds, seen = () => '') {
-  const end = Date.now() + WITHIN;
+export async function until(what, holds, seen = () => '', within = WITHIN) {
+  const end = Date.now() + within;
   while (!holds()) {
     // The text is made only on failure, because `seen` may return thousands of messages.
     if (Date.now() >= end) {
-      assert.fail(`${what}: not within ${WITHIN} ms; seen: ${JSON.stringify(seen())}`);
+      assert.fail(`${what}: not within ${within} ms; seen: ${JSON.stringify(seen())}`);
     }
     await new Promise((resolve) => setTimeout(resolve, 10));
   }

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import http from 'node:http';
 import { bursts } from './bursts.mjs';
-import { Client, GENERATIONS, HUBS, TRANSPORTS, closeAll, please, until } from './clients.mjs';
+import { Client, GENERATIONS, HUBS, WITH_START, TRANSPORTS, closeAll, please, until } from './clients.mjs';
 import { rejections } from './rejections.mjs';
 import { storm } from './storm.mjs';
 
@@ -259,7 +259,8 @@ async function python() {
     const name = `Zoë in Python by ${transport}`;
     const client = spawn(process.env.LOOP_PYTHON, ['client.py', HUBS[0], transport, name], { stdio: ['ignore', 'ignore', 'inherit'] });
     const ended = new Promise((resolve) => client.on('exit', resolve));
-    await until(`${name} writes`, () => watcher.messages.some(({ from, text }) => from === name && text === 'naïve 😀'));
+    const hasWritten = () => watcher.messages.some(({ from, text }) => from === name && text === 'naïve 😀');
+    await until(`${name} writes`, hasWritten, undefined, WITH_START);
     watcher.say('watcher', name, 'hello');
     assert.equal(await ended, 0, name);
     await watcher.misses(name);

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import jwt from 'jsonwebtoken';
-import { Client, HUBS, closeAll, please, until } from './clients.mjs';
+import { Client, HUBS, WITH_START, closeAll, please, until } from './clients.mjs';
 
 const SHOP = 'https://shop.example';
 
@@ -66,7 +66,8 @@ async function guide() {
     const node = spawn(process.execPath, ['--input-type=module', '-e', program], { stdio: ['ignore', 'pipe', 'inherit'] });
     let printed = '';
     node.stdout.on('data', (text) => { printed += text; });
-    await until(`it prints ${lines}`, () => lines.every((line) => printed.includes(line)), () => printed).finally(() => node.kill());
+    await until(`it prints ${lines}`, () => lines.every((line) => printed.includes(line)), () => printed, WITH_START)
+      .finally(() => node.kill());
   }
   console.log('the guide');
 }
