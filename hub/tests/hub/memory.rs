@@ -60,7 +60,15 @@ async fn a_hub_that_is_short_of_memory_slows_only_new_messages_and_says_so() {
         Some(MemoryUse { heap_bytes, program_bytes: 0, limit_bytes: 2000 << 20 })
     };
     let env = Environment::new(Io::system()).with_memory_meter(Arc::new(meter));
-    let options = Options { memory_mib: Some(1000), anchor: Some(true), ..Options::default() };
+    // All posts come from one IP address, so a rate limit would answer before the memory does.
+    let options = Options {
+        memory_mib: Some(1000),
+        anchor: Some(true),
+        session_messages_per_min: Some(0),
+        address_messages_per_min: Some(0),
+        forum_messages_per_min: Some(0),
+        ..Options::default()
+    };
     let hub = LoneHub::start_with(options, folder.path(), env).await;
     status_with(&hub, "h1 is short of memory, so each hub takes only 100 writes").await;
     post_eventually(&hub, 1).await;
