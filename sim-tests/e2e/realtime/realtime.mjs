@@ -200,7 +200,11 @@ async function door() {
   const begun = await fetch(`${url}?EIO=3&transport=polling`, { headers: { origin } });
   assert.equal(begun.headers.get('access-control-allow-origin'), origin);
   assert.equal(begun.headers.get('access-control-allow-credentials'), 'true');
-  assert.match(await begun.text(), /^\d+:0\{"sid":/);
+  const handshake = await begun.text();
+  assert.match(handshake, /^\d+:0\{"sid":/);
+  // Left open, this session would hold an unread packet until it misses a ping, and `bursts` checks that hubs hold none.
+  const closed = await fetch(`${url}?EIO=3&transport=polling&sid=${/"sid":"(.+?)"/.exec(handshake)[1]}`, { method: 'POST', body: '1:1' });
+  assert.equal(closed.status, 200);
   const preflight = await fetch(url, { method: 'OPTIONS', headers: { origin, 'access-control-request-method': 'POST', 'access-control-request-headers': 'x-y' } });
   assert.equal(preflight.status, 204);
   assert.equal(preflight.headers.get('access-control-allow-headers'), 'x-y');
