@@ -25,12 +25,23 @@ const CHUNKS_WAITING_MAX: usize = 4;
 const BATCH_ROWS: usize = 1024;
 const NEEDS_CORRECTION: &str =
     "its subscribers need a correction, which the hubctl of the hubs' version asks for";
-/// The damage of a copy whose only wrong messages have no fingerprints.
-pub(super) const FALSE_TEXTS: &str = "it has private messages with outdated or made-up texts";
+
+/// What is wrong with a copy.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum Flaw {
+    #[error("{0} of its messages are missing, altered or deleted")]
+    WrongMessages(u64),
+    /// Its only wrong messages have no fingerprints.
+    #[error("it has private messages with outdated or made-up texts")]
+    FalseTexts,
+    /// The bytes are no copy of the forum.
+    #[error("{0}")]
+    Unreadable(String),
+}
 
 /// What the check of a copy has found.
 struct Verdict {
-    damage: Option<String>,
+    damage: Option<Flaw>,
     /// Whether a restore of the peer's own bytes could give false subscribers or private texts.
     needs_correction: bool,
 }
@@ -55,7 +66,7 @@ impl Expected {
         self,
         chunks: CopyStream,
         corrects: bool,
-        refuse: impl FnOnce(String) -> Status + Send + 'static,
+        refuse: impl FnOnce(Flaw) -> Status + Send + 'static,
     ) -> CopyStream {
         let is_from_volunteer = self.private_rows.as_ref().is_some_and(|check| check.is_from_volunteer)
             && self.message_key.is_some();
@@ -76,9 +87,10 @@ impl Expected {
             let verdict = match verdict.await {
                 Ok(Ok(verdict)) => verdict,
                 // The rows after the error have not been checked.
-                Ok(Err(error)) => {
-                    Verdict { damage: Some(error.to_string()), needs_correction: is_from_volunteer }
-                }
+                Ok(Err(error)) => Verdict {
+                    damage: Some(Flaw::Unreadable(error.to_string())),
+                    needs_correction: is_from_volunteer,
+                },
                 Err(error) => return Some(Err(Status::internal(error.to_string()))),
             };
             let refusal = verdict.damage.map(refuse);
@@ -98,7 +110,7 @@ impl Expected {
         &self,
         bytes: impl Read,
         visit: &mut dyn FnMut(&Kind) -> io::Result<()>,
-    ) -> io::Result<Option<String>> {
+    ) -> io::Result<Option<Flaw>> {
         Ok(self.examine(bytes, visit)?.damage)
     }
 
@@ -173,8 +185,8 @@ impl Expected {
             tracing::warn!(forum, peer = %self.peer, rows = corrected, "a copy's subscribers differ from the hubs' list, which overrules them");
         }
         let damage = match wrong {
-            0 => has_false_texts.then(|| FALSE_TEXTS.to_owned()),
-            wrong => Some(format!("{wrong} of its messages are missing, altered or deleted")),
+            0 => has_false_texts.then_some(Flaw::FalseTexts),
+            wrong => Some(Flaw::WrongMessages(wrong)),
         };
         Verdict { damage, needs_correction: has_false_texts || corrected > 0 }
     }

@@ -15,7 +15,7 @@ use tonic::Status;
 
 use crate::{
     agreement::fresh,
-    copy_verifier::{Expected, FALSE_TEXTS},
+    copy_verifier::{Expected, Flaw},
     private_rows::{Moment, PrivateRows},
 };
 
@@ -93,9 +93,9 @@ pub(super) struct Accuser {
 }
 
 impl Accuser {
-    pub fn accuse(&self, why: &str) -> Status {
+    pub fn accuse(&self, why: &Flaw) -> Status {
         let Self { ref log, ref mesh, forum, peer, is_certain } = *self;
-        if why == FALSE_TEXTS && !is_certain {
+        if matches!(why, Flaw::FalseTexts) && !is_certain {
             return Status::data_loss(format!(
                 "{forum} has changed while it was copied, and the copy cannot be confirmed"
             ));

@@ -26,7 +26,11 @@ use super::{
     link::Fault,
     upload::Upload,
 };
-use crate::{agreement::fresh, copy_verifier::reader, forum_copy::OpenCopy};
+use crate::{
+    agreement::fresh,
+    copy_verifier::{Flaw, reader},
+    forum_copy::OpenCopy,
+};
 
 /// Operators' log filters know this file's lines by this name.
 const LOG_TARGET: &str = "loop_hub_ops::admin::archive::capture";
@@ -200,7 +204,7 @@ impl Capture {
             let damage =
                 expected.read(bytes, &mut |row| out.write_row(row.clone())).inspect_err(|error| {
                     if error.kind() != io::ErrorKind::BrokenPipe {
-                        accuser.accuse(&error.to_string());
+                        accuser.accuse(&Flaw::Unreadable(error.to_string()));
                     }
                 })?;
             if let Some(damage) = damage {
