@@ -30,6 +30,7 @@ async fn keep_budget(
 ) {
     let mut own = Pressure::None;
     loop {
+        let before = own;
         // A measurement fails while the process is out of files.
         if let Some(used) = measure() {
             own = own.next(used, budget_bytes);
@@ -37,10 +38,10 @@ async fn keep_budget(
         let is_other_short = mesh.presence.hub_problems.current().iter().any(|report| report.slows_writes);
         mesh.group.memory.update(own, is_other_short);
 
-        if own == Pressure::None {
-            cache.restore_limit();
-        } else {
+        if own != Pressure::None {
             cache.shrink().await;
+        } else if before != Pressure::None {
+            cache.restore_limit();
         }
         log.next_tick(MemoryPressure::MEASURE_EVERY).await;
     }
