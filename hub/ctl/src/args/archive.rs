@@ -61,7 +61,7 @@ pub struct ReclaimArgs {
     /// A connected peer, by id or name; `hubctl status` names those that have such a folder
     #[arg(required_unless_present = "folder", conflicts_with = "folder")]
     pub(crate) peer: Option<PeerRef>,
-    /// Read a copy of the folder instead, or of the peer's data folder. Peers of version 0.3.0 need this
+    /// Read a copy of the folder instead, or of the peer's data folder. Use this if the hubs cannot read it from the peer
     #[arg(long, value_name = "DIR")]
     pub(crate) folder: Option<PathBuf>,
     /// Treat these saved forums as public, although the hubs cannot tell whether they were: f178,f179
