@@ -137,6 +137,9 @@ async fn live(
         membership::transfer_leadership(&hub.raft, &hub.mesh.group, Standing::Away).await;
     }
     hub_down.cancel();
+    if timeout(DRAIN_WITHIN, hub.changes.own_removal_answered()).await.is_err() {
+        tracing::warn!("the request to remove this hub was still open when the hub went down");
+    }
     drain(&mut servers, drain_within).await;
     hub.device_papers.store_at_stop().await;
     if let Some(projection) = &hub.projection {

@@ -14,7 +14,10 @@ use openraft::{
     membership::{RaftMembership, RaftMembershipEdit},
     metrics::{RaftMetrics, RaftServerMetrics},
 };
-use tokio::{sync::Mutex, time::sleep};
+use tokio::{
+    sync::{Mutex, RwLock, RwLockReadGuard},
+    time::sleep,
+};
 
 use crate::raft::{HubRaftNode, watch_role};
 
@@ -23,7 +26,11 @@ const AGAIN_AFTER: Duration = Duration::from_millis(500);
 
 /// The way to change the group, for one at a time.
 #[derive(Clone, Default)]
-pub struct Changes(Arc<Mutex<()>>);
+pub struct Changes {
+    in_progress: Arc<Mutex<()>>,
+    /// Every open request to remove this hub holds a read lock.
+    own_removal: Arc<RwLock<()>>,
+}
 
 /// Why the group could not be changed.
 pub type ChangeError = RaftError<HubRaft, ClientWriteError<HubRaft>>;
@@ -44,7 +51,7 @@ impl Changes {
         raft: &HubRaftNode,
         due: impl FnOnce() -> Option<ChangeMembers<u64, HubNode>>,
     ) -> Result<(), ChangeError> {
-        let _alone = self.0.lock().await;
+        let _alone = self.in_progress.lock().await;
         let Some(change) = due() else { return Ok(()) };
         let current = raft.server_metrics().borrow_watched().membership_config.clone();
         if let Some(joint) = first_step(current.membership(), change.clone()) {
@@ -54,9 +61,21 @@ impl Changes {
         raft.change_membership(change, false).await.map(drop)
     }
 
+    /// Marks a request to remove this hub as open, until the guard is dropped.
+    #[doc(hidden)]
+    pub async fn begin_own_removal(&self) -> RwLockReadGuard<'_, ()> {
+        self.own_removal.read().await
+    }
+
+    /// Waits until no request to remove this hub is open.
+    #[doc(hidden)]
+    pub async fn own_removal_answered(&self) {
+        drop(self.own_removal.write().await);
+    }
+
     /// Takes the second step of a change, if only the first one is taken and nobody here is about to.
     async fn finish(&self, raft: &HubRaftNode) -> Result<(), ChangeError> {
-        let _alone = self.0.lock().await;
+        let _alone = self.in_progress.lock().await;
         let metrics = raft.server_metrics().borrow_watched().clone();
         let Some(voters) = pending_joint_config(&metrics) else { return Ok(()) };
         tracing::info!(?voters, "a change of the group was left half done: seeing it through");

@@ -278,13 +278,17 @@ pub(super) async fn remove_hub(
 ) -> Result<v1::RemoveHubReply, Status> {
     let id = request.get_ref().node_id;
     let ask = |mut leader: Leader, request| async move { leader.remove_hub(request).await };
+    // A hub can learn that it is out before the leader answers, and must not stop until it has passed that answer on.
+    let is_own = id == cx.mesh.group.own_id();
+    let _open_request = if is_own { Some(cx.changes.begin_own_removal().await) } else { None };
+
     wait_until_established(cx).await;
     if !cx.raft.is_leader() {
         return pass_on::to_leader(cx, request, v1::RemoveHubRequest { node_id: id }, ask).await;
     }
     may_go(cx, id)?;
     let anchor = anchors::leaving_with(cx, id)?;
-    if id != cx.mesh.group.own_id() {
+    if !is_own {
         let reply = dismiss(cx, id).await?;
         if let Some(anchor) = anchor {
             anchors::remove(cx, anchor).await;
