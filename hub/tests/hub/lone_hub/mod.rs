@@ -30,7 +30,7 @@ use tokio::{
     time::{Instant, sleep, timeout},
 };
 use tokio_stream::wrappers::ReceiverStream;
-use tokio_util::sync::CancellationToken;
+use tokio_util::sync::{CancellationToken, DropGuard};
 use tonic::{Request, Status, transport::Channel};
 
 pub const TOKEN: &str = "a-token-for-volunteers";
@@ -44,7 +44,8 @@ pub struct LoneHub {
     pub grpc: SocketAddr,
     pub ops: SocketAddr,
     admin: Admin,
-    shutdown: CancellationToken,
+    /// Also stops the hub when a test panics. Otherwise the runtime would wait for the thread of its anchor for ever.
+    shutdown: DropGuard,
     life: JoinHandle<Result<(), HubError>>,
 }
 
@@ -110,11 +111,11 @@ impl LoneHub {
             None => admin,
         };
         let life = tokio::spawn(run::run(config, env, metrics(), shutdown.clone()));
-        Self { http, grpc, ops, admin, shutdown, life }
+        Self { http, grpc, ops, admin, shutdown: shutdown.drop_guard(), life }
     }
 
     pub async fn stop(self) {
-        self.shutdown.cancel();
+        drop(self.shutdown);
         self.life.await.unwrap().unwrap();
     }
 
