@@ -87,19 +87,23 @@ async fn what_is_damaged_is_never_shown_and_published_files_outlive_kill_9_of_ev
     Ok(())
 }
 
+/// Finds the file of a peer's content folder that holds this text, once it has its final name.
+fn file_with(folder: &Path, text: &str) -> Result<PathBuf> {
+    let mut files = fs::read_dir(folder)?.flatten().map(|entry| entry.path());
+    let has_text = |file: &Path| fs::read(file).is_ok_and(|bytes| bytes == text.as_bytes());
+    files.find(|file| file.extension().is_none() && has_text(file)).context("no file has the text")
+}
+
 /// Leaves nothing published.
 async fn damaged_on_disks(system: &mut System) -> Result<()> {
     let (folder, large) = site(system)?;
     hubctl::done(system, 0, &format!("static publish {}", folder.display())).await?;
-    let stored: Vec<PathBuf> = (0..3)
-        .map(|peer| {
-            let content = system.cluster.data_dir(Who::Peer(peer)).join("content");
-            let mut files: Vec<PathBuf> =
-                fs::read_dir(content)?.map(|entry| Ok(entry?.path())).collect::<Result<_>>()?;
-            files.retain(|file| fs::metadata(file).is_ok_and(|meta| meta.len() == large.len() as u64));
-            files.pop().context("each peer has it")
-        })
-        .collect::<Result<_>>()?;
+    let mut stored = Vec::new();
+    for peer in 0..3 {
+        // Publishing does not wait for a slow peer, which gets its copy afterwards.
+        let content = system.cluster.data_dir(Who::Peer(peer)).join("content");
+        stored.push(eventually("each peer has it", SOON, || async { file_with(&content, &large) }).await);
+    }
     let mut flipped = fs::read(&stored[0])?;
     flipped[1_000_000] ^= 1;
     let damage_two = || stored[..2].iter().try_for_each(|file| fs::write(file, &flipped));
