@@ -9,6 +9,8 @@ from visitor import Visitor
 from .shell import Shell
 
 FORUM = "my-site"
+# At a distance, the launcher waits up to four minutes for its processes before it says which one is late. Then it adds the samples.
+LAUNCH_S = 360
 
 
 class LocalSystem:
@@ -17,7 +19,7 @@ class LocalSystem:
     def __init__(self, shell: Shell, command: str) -> None:
         self.shell = shell
         self.process = shell.start(command)
-        self.process.wait_for(r"Open http://\S+ +\(Ctrl-C stops")
+        self.process.wait_for(r"Open http://\S+ +\(Ctrl-C stops", LAUNCH_S)
         self.address = self.process.wait_for(r"hub-1 +pid \d+ +http (\S+)")[1]
         shell.run(self.process.wait_for(r"For hubctl: (export .*)")[1])
         shell.examples["127.0.0.1:8080"] = self.address

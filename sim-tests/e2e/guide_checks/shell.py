@@ -63,9 +63,9 @@ class Process:
     def output(self) -> str:
         return self.log.read_text(errors="replace")
 
-    def wait_for(self, pattern: str) -> re.Match[str]:
+    def wait_for(self, pattern: str, within_s: float = DEADLINE_S) -> re.Match[str]:
         """Waits until the output matches. Fails as soon as the command has ended without that."""
-        deadline = time.monotonic() + DEADLINE_S
+        deadline = time.monotonic() + within_s
         while True:
             has_ended = self.has_ended()
             if found := re.search(pattern, self.output()):
