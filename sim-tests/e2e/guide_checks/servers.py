@@ -9,7 +9,7 @@ from visitor import Visitor
 from .shell import Shell
 
 FORUM = "my-site"
-# At a distance, the launcher waits up to four minutes for its processes before it says which one is late. Then it adds the samples.
+# At a distance, the launcher waits up to four minutes before it says which process is late. Then it adds the samples.
 LAUNCH_S = 360
 
 
