@@ -116,7 +116,7 @@ fix: ## Format, apply clippy's fixes, and regenerate the pages of options and pr
 	UPDATE_EXPECT=1 cargo test --quiet --workspace --test lint pages_of
 
 screenshot: ## Take the pictures of the tour, the dashboard, the chat and the inbox, in docs/images
-	@scripts/install-tools.sh test
+	@scripts/install-tools.sh screenshot
 	@cargo build-tests
 	@node sim-tests/e2e/browser/screenshot.mjs $(TARGET)/debug docs/images
 	@SCREENSHOTS=$(abspath $(TARGET))/screenshots scripts/nextest --workspace -E 'binary(=e2e) & test(/^browser::two_staff/)'

@@ -10,6 +10,7 @@
 #   scripts/install-tools.sh verify  everything and what `make verify` uses
 #   scripts/install-tools.sh browsers  everything, Firefox and WebKit
 #   scripts/install-tools.sh homes   everything, and the NAT of `make homes`
+#   scripts/install-tools.sh screenshot  everything, and a font for emoji
 #   scripts/install-tools.sh bench   only what `make bench` uses
 #   scripts/install-tools.sh performance  only what `make performance` uses
 #   scripts/install-tools.sh vm      only what `make vm` and `make vm-test` use
@@ -25,8 +26,8 @@ have() { command -v "$1" >/dev/null 2>&1; }
 export PATH="$PATH:${CARGO_HOME:-$HOME/.cargo}/bin"
 
 case $wanted in
-api | build | dist | dist-test | runner | short | test | verify | browsers | homes | bench | performance | vm) ;;
-*) fail "unknown argument '$wanted' (api, build, dist, dist-test, runner, short, test, verify, browsers, homes, bench, performance or vm)" ;;
+api | build | dist | dist-test | runner | short | test | verify | browsers | homes | screenshot | bench | performance | vm) ;;
+*) fail "unknown argument '$wanted' (api, build, dist, dist-test, runner, short, test, verify, browsers, homes, screenshot, bench, performance or vm)" ;;
 esac
 [ "${foreign:-arm64}" = arm64 ] || fail "cannot cross-compile for '$foreign': use ARCH=arm64, or leave it out for this machine's"
 have cargo || fail "cargo is missing: install Rust (https://rustup.rs), stable 1.95 or newer, then run this again"
@@ -112,6 +113,9 @@ elif [ "$wanted" != api ] && [ "$wanted" != build ] && [ "$wanted" != dist ] && 
     need_for_short_suite
     if [ "$wanted" = verify ]; then need lintian lintian; fi
     if [ "$wanted" = homes ] && [ ! -x /usr/sbin/nft ]; then need nft nftables; fi
+    if [ "$wanted" = screenshot ] && [ ! -e /usr/share/fonts/truetype/noto/NotoColorEmoji.ttf ]; then
+        missing+=(fonts-noto-color-emoji)
+    fi
     if [ "$wanted" = browsers ]; then
         need firefox-esr firefox-esr
         need WebKitWebDriver webkit2gtk-driver
