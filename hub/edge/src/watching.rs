@@ -85,7 +85,8 @@ impl Watching {
 impl Place {
     /// Resolves when the hub goes down.
     pub fn over(&self) -> WaitForCancellationFutureOwned {
-        self.shutdown.clone().cancelled_owned()
+        // Each poll locks the token, and a stream polls it twice for each event. With one token, all watchers would contend for that lock.
+        self.shutdown.child_token().cancelled_owned()
     }
 }
 
