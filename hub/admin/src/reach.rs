@@ -61,8 +61,9 @@ impl Found {
                 format!("no machine is called {host} (DNS): check the spelling, or give its IP address")
             }
             Self::Refused => format!(
-                "connection refused, nothing listens on port {port}: start the hub (a new package needs `loop-hub-setup`, a \
-                 source tree `make run`; `loop-hub doctor` says why a hub does not start), or give the right --ops-listen with --hub host:port"
+                "connection refused, nothing listens on port {port}: start the hub, or give the right --ops-listen with \
+                 --hub host:port. After installing the package, run `loop-hub-setup`. In a source tree, run `make run`. If the hub does \
+                 not start, `loop-hub doctor` says why"
             ),
             Self::Silent => {
                 "no connection in time: the machine is off, or a firewall is in between; check the address"
