@@ -138,10 +138,13 @@ async function keepsDrafts({ olga }) {
 async function searches({ olga }) {
   const { page } = olga;
   await opens(olga, 'new address');
+  const headingBeforeAnswer = await page.locator('.conversation h2').elementHandle();
   await olga.pastes(320, 200);
   await olga.place.locator('#pictures img').waitFor();
   await olga.say('Is it this house?');
   await olga.item('this house').locator('.picture img').waitFor();
+  // The inbox learns of the answer later than the chat, and then draws its header again. Until then, the hub refuses "Mark as done".
+  await page.waitForFunction((heading) => !heading.isConnected, headingBeforeAnswer);
   await page.getByLabel('More options').click();
   await isFine(olga, 'options');
   await page.getByRole('button', { name: 'Mark as done' }).click();

@@ -11,6 +11,8 @@ import { confirms, isFine, PHONE } from './support.mjs';
 
 const { LOOP_SINK: SINK } = process.env;
 const OLGA = 'olga@tea.example';
+/** The chat asks whether an address was refused after 3 and 10 seconds, and then only after this time. */
+const LAST_VERDICT_MS = 70_000;
 
 const { api, guest, account } = clientOf(hubs[0]);
 
@@ -211,7 +213,7 @@ async function hearsOfATypo({ olga, cleo, desk }) {
   await cleo.say('Is there matcha?');
   await cleo.page.locator('#contact-email').fill('unknown@home.example');
   await cleo.page.locator('#contact-email').press('Enter');
-  await cleo.page.locator('#contact').getByText('could not be delivered').waitFor();
+  await cleo.page.locator('#contact').getByText('could not be delivered').waitFor({ timeout: LAST_VERDICT_MS + PATIENCE });
   await isFine(cleo, 'typo', [PHONE]);
   await olga.page.locator('#tabs button').first().click();
   await olga.page.locator('.row').filter({ hasText: 'matcha' }).click();
@@ -223,17 +225,21 @@ async function hearsOfATypo({ olga, cleo, desk }) {
   await cleo.page.locator('#contact').getByText('Follow the link in our mail').waitFor();
 }
 
+/** The page is left first, because its script writes the session's cookie again after each answer of the hub. */
+async function losesSession(page) {
+  await page.goto('about:blank');
+  await page.context().clearCookies();
+}
+
 /** Her session is lost without a log-out, and a stranger logs in. */
 async function sharesTheBrowser(day) {
   const { page } = day.olga;
   const registrations = () => page.evaluate(async () => (await navigator.serviceWorker.getRegistrations()).length);
   assert.equal(await registrations(), 1);
-  await page.context().clearCookies();
-  await page.goto('about:blank');
+  await losesSession(page);
   await logsIn(day, 'ben@tea.example');
   assert.equal(await registrations(), 0);
-  await page.context().clearCookies();
-  await page.goto('about:blank');
+  await losesSession(page);
   await logsIn(day);
   await page.locator('#tabs').getByRole('button', { name: 'Notifications' }).click();
   await page.getByRole('switch').click();

@@ -5,6 +5,7 @@ import { readFile, stat, writeFile } from 'node:fs/promises';
 import { request } from 'node:http';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { DEMO, withBrowser, withFolder, withSystem } from './local.mjs';
 
 /** @import { Browser, FrameLocator, Page } from 'playwright-core' */
@@ -123,6 +124,8 @@ async function writeAndFailOver(page, link) {
   await press(page, /^Stop hub/);
   await page.getByText('Now write another message').waitFor();
   await page.reload();
+  // The chat may load before any hub has given a summary. Until then, the tour would not count a message for this step.
+  await page.getByText('Now write another message').waitFor();
   await completed(page, 'write');
   await sees(forum, 'My first message');
   assert.equal(await page.locator('#step-failover.is-done').count(), 0, 'the step waits for a message');
@@ -185,6 +188,19 @@ async function finish(page, link) {
 }
 
 /**
+ * Only one peer stores the desk. If its hub was stopped, the desk may be unreadable until that peer has connected to another one.
+ * @type {(link: URL, stoppedHub: number) => Promise<void>}
+ */
+async function waitForPeerOfDesk(link, stoppedHub) {
+  for (const deadline = Date.now() + TIMEOUT_MS; Date.now() < deadline; await sleep(100)) {
+    const { summary, desk } = await stateWith(link, 'summary');
+    const hub = summary.peers.find(({ name }) => name === desk.peer).connected_to_hub;
+    if (hub !== null && hub !== stoppedHub) return;
+  }
+  throw new Error("the desk's peer is connected to no running hub");
+}
+
+/**
  * When the tour is repeated, the chat's own hub may be the leader that it stops.
  * @type {(page: Page, link: URL) => Promise<void>}
  */
@@ -199,6 +215,7 @@ async function loseHubOfChat(page, link) {
   await frame.waitForURL((url) => url.origin === other);
   await sees(page.frameLocator('#forum'), 'Still here');
   await say(page.frameLocator('#forum'), 'Hello from another hub');
+  await waitForPeerOfDesk(link, own.hub);
 }
 
 /** @type {(browser: Browser, link: URL) => Promise<void>} */
