@@ -69,7 +69,8 @@ async fn a_storm_names_the_limit_that_it_meets_on_a_sites_only_hub_with_tls() ->
     for (shell, flags, words) in [
         // Together they write more than one address may.
         ("", "--visitors 35 --writer-one-in 5", &["At least 35 visitors fit", "0.00 %", "--visitors 35"][..]),
-        ("", "--messages 5", &["At least 20 visitors fit", "own bound, --messages 5"]),
+        // Each step writes four messages. The bound leaves room to repeat the first step, which a stall can spoil.
+        ("", "--messages 7", &["At least 20 visitors fit", "own bound, --messages 7"]),
         ("ulimit -n 90", "", &["At least 20 visitors fit", "the generator was the limit", "ulimit"]),
         (
             "",

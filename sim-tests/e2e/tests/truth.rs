@@ -117,11 +117,13 @@ async fn serves(system: &System, hub: usize) -> Result<()> {
     Ok(())
 }
 
+/// Returns a moment before the first signal, so that no hub can have noticed anything earlier.
 fn signal(system: &mut System, all: &[Who], signal: Signal) -> Result<Instant> {
+    let before = Instant::now();
     for who in all {
         system.cluster.signal(*who, signal)?;
     }
-    Ok(Instant::now())
+    Ok(before)
 }
 
 async fn open_forums(system: &System, count: usize) -> Result<Vec<String>> {
@@ -305,6 +307,12 @@ async fn one_peer_stands_still(system: &mut System) -> Result<()> {
         ids.push(system.forum(name).await?.forum_id);
     }
     ids.sort_unstable();
+
+    // A peer that has stalled for a second was disconnected, and its forums' grace would have begun before the signal.
+    let opened_at = Instant::now();
+    listed_as_unhealthy("at the start", Eyes { system, hub: 1 }, opened_at, &[]).await;
+    told_well(system, 1, "at the start", opened_at, &[("loop_forums_under_replicated", 0.0)]).await;
+
     let stopped = [system.replicas(&names[0]).await?[1]];
     let since = signal(system, &stopped, Signal::Pause)?;
     let eyes = Eyes { system, hub: 1 };
