@@ -14,12 +14,12 @@ use loop_sim_tests::{
 
 use crate::{
     archive::{Key, lose, reports},
-    lost_messages::archive_now,
+    lost_messages::{archive_now, await_archive},
 };
 
 /// Stops a peer once its archive is current, and copies its folder.
 async fn save_copy(hub: &Installation, peer: &mut Installation, to: &Path) -> Result<()> {
-    hub.until("a current copy", "archive wait", |_| true).await;
+    await_archive(hub, peer).await;
     peer.kill().await?;
     copy_folder(&peer.data_dir(), to)
 }

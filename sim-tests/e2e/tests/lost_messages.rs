@@ -16,9 +16,20 @@ use crate::{
     integrity::assert_exit,
 };
 
+/// Waits until this peer has an archive, and all copies are current.
+///
+/// `archive wait` alone is content with one copy, and skips a peer that has lost its connection for a moment.
+pub async fn await_archive(hub: &Installation, peer: &Installation) {
+    hub.until("all copies are current", "archive wait", |said| {
+        let mut copies = said["copies"].as_array().into_iter().flatten();
+        copies.all(|copy| copy["condition"] == "current") && peer.data_dir().join("archive/head").exists()
+    })
+    .await;
+}
+
 /// Copies a peer's archive as it is now. A recovery from that copy loses all that follows.
 pub async fn archive_now(hub: &Installation, peer: &Installation) -> Result<TempDir> {
-    hub.done("archive wait").await?;
+    await_archive(hub, peer).await;
     let copy = tempfile::tempdir()?;
     // The head is read first, because the pieces that it names are on the disk before it.
     let head = fs::read(peer.data_dir().join("archive/head"))?;

@@ -39,11 +39,17 @@ async fn what_is_deleted_on_a_volunteer_does_not_count_until_it_is_back() -> Res
     let mut ann = hub.add_volunteer("ann").await?;
     let mut ben = hub.add_volunteer("ben").await?;
     hub.ready().await;
+    // The forum must begin on both peers, because Ann later gets it back from Ben.
+    hub.until("both are connected", "peers", |said| {
+        (0..2).all(|at| said["peers"][at]["connected_to_hub"] == 1)
+    })
+    .await;
     let person = Person::new(&hub.url, "Pat", 1)?;
     let image = upload(&hub.url, &person.session, &noise(1)?).await.map_err(|told| anyhow!(told))?;
     person.write("garden", &image).await?;
     await_files(&hub, [2, 2]).await;
     await_forum(&ann).await;
+    await_forum(&ben).await;
 
     // Ann's files vanish while she runs, and nobody is there to send them again.
     ben.kill().await?;

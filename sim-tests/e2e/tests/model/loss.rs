@@ -82,11 +82,15 @@ impl World {
         old_folder: &Path,
     ) -> Result<String> {
         let writer = Person::new(&self.hub.url, "Walt", 999)?;
+        // On a busy machine, no other write may be acknowledged before the server is killed.
+        let first_id = writer.write("busy", &format!("at {}", Io::system().now_ms())).await?;
+        let mut acknowledged = vec![(first_id, Io::system().now_ms())];
         let kill = async {
             sleep(Duration::from_secs(3)).await;
             lose(&mut self.hub, old_folder).await
         };
-        let (acknowledged, killed) = tokio::join!(write_until_lost(&writer), kill);
+        let (later, killed) = tokio::join!(write_until_lost(&writer), kill);
+        acknowledged.extend(later);
         killed.and(honest.kill().await)?;
 
         let address = self.hub.flag("--grpc-listen").context("no port")?.to_owned();
@@ -163,7 +167,13 @@ async fn a_lost_server_is_the_same_for_everybody_and_survives_a_second_loss() ->
         Ok(())
     })
     .await;
-    assert_eq!(world.hub.hubctl("--json status").await?.json()?["connected_peers"], 1);
+    // The hub can refuse a volunteer before its own anchor has connected.
+    let connected = eventually("the anchor is connected", PATIENCE, || async {
+        let status = world.hub.hubctl("--json status").await?.json()?;
+        status["connected_peers"].as_u64().filter(|count| *count > 0).context("no peer is connected")
+    })
+    .await;
+    assert_eq!(connected, 1);
     assert!(head()? == before);
     world.hub.kill().await?;
     copy_folder(&scrap, &folder)?;
