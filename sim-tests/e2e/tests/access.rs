@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 
 use crate::{
     desks::{conversations, create_desk},
+    erasure::await_deletion,
     sink::Sink,
     sites::token,
 };
@@ -155,7 +156,8 @@ async fn a_member_who_is_put_out_gets_no_more_events_or_mail_and_cannot_come_bac
     sink.mail_with(&sam.email(), "the new plan").await;
     assert_eq!((sink.mails_to(&bob.email()).await?.len(), members().await?), (1, json!([sams])));
 
-    bob.act("", "", json!({"erase_self": {}})).await?;
+    let reply = bob.act("", "", json!({"erase_self": {}})).await?;
+    await_deletion(&hub, &reply).await?;
     let again = sign_on(&hub.url, &club, "Bob").await?;
     assert!(texts(&again, &forum).await?.is_empty());
     owner.act(site, "", json!({"unban": {"user_id": user_id}})).await?;

@@ -82,11 +82,12 @@ async fn an_image_that_depends_on_an_offline_volunteer_is_named_before_and_after
     let key = Key::of(&hub).await?;
     hub.until("the archive is current", "archive status", |said| said["copies"][0]["condition"] == "current")
         .await;
+    // The hub counts files in the background, which may take longer than the commands below wait.
+    reports(&hub, 8, "the archive leaves out 2 files whose volunteers are offline").await;
     let drill = format!("archive drill --key-file {}", key.0.path().display());
     for command in ["archive wait --for 3s", &drill] {
         assert_exit(&hub, command, 6, "2 files whose volunteers are offline").await?;
     }
-    reports(&hub, 8, "the archive leaves out 2 files whose volunteers are offline").await;
 
     lose(&mut hub, scrap.path()).await?;
     fs::remove_dir_all(holder.data_dir())?;

@@ -179,6 +179,12 @@ async fn lost_images_are_called_offline_and_do_not_block_the_eviction_of_others(
 
     let _volunteers =
         [hub.add_volunteer("ann").await?, hub.add_volunteer("ben").await?, hub.add_volunteer("cy").await?];
+    // The anchor alone has no room for the next images.
+    hub.until("the volunteers have come", "peers", |said| {
+        let peers = said["peers"].as_array().into_iter().flatten();
+        peers.filter(|peer| peer["connected_to_hub"] == 1).count() == 4
+    })
+    .await;
     for seed in 5..20 {
         share(seed).await?;
     }

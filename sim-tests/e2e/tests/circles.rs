@@ -343,6 +343,14 @@ async fn rooms_and_papers_outlast_a_thief_and_the_hub() -> Result<()> {
     // A device writes down its colleagues' papers once a second.
     tokio::time::sleep(std::time::Duration::from_secs(2)).await;
 
+    // The hub stores its list of papers in the background, and needs it after its restart.
+    eventually("the hub has stored Ann's paper", PATIENCE, || async {
+        let stored = std::fs::read_to_string(hub.data_dir().join("device-papers.json"))?;
+        ensure!(stored.contains("sand.txt"), "{stored}");
+        Ok(())
+    })
+    .await;
+
     // They go on without the hub, also when Bob restarts at a port that Ann does not know.
     hub.kill().await?;
     ann.tells(&bob, &emptied, "still there?").await?;

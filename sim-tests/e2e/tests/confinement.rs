@@ -89,8 +89,10 @@ async fn volunteers_never_get_what_is_confined() -> Result<()> {
     let paths = format!("{},{},{}", secret[0].2, private.2, public.2);
     let shared = guest.get("assist/names", &[("paths", &paths)]).await?.json();
     assert_eq!(shared.as_object().context("no names")?.keys().collect::<Vec<_>>(), [&public.2]);
-    let status = hub.done("status").await?.to_string();
-    assert!(status.contains("3 confined forums have fewer copies"), "{status}");
+    hub.until("the hub has counted the confined forums", "status", |said| {
+        said.to_string().contains("3 confined forums have fewer copies")
+    })
+    .await;
 
     let refused = hub.hubctl("forum add f178 --to ann").await?;
     assert!(refused.code != Some(0) && refused.err.contains("is confined"), "{refused:?}");

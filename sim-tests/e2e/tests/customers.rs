@@ -202,7 +202,8 @@ async fn an_heir_keeps_both_conversations_through_a_restore_and_loses_both_to_a_
     assert_eq!(texts(&ann, &shop.forum).await?, ["I cannot log in", "A voucher"]);
     assert_eq!(texts(&ann, older["forum"].as_str().context("no forum")?).await?, ["Last year", "Late news"]);
 
-    owner.act(&shop.site, "", json!({"delete_messages": {"user_id": older["user_id"]}})).await?;
+    let reply = owner.act(&shop.site, "", json!({"delete_messages": {"user_id": older["user_id"]}})).await?;
+    await_deletion(&restored, &reply).await?;
     assert_eq!(conversations(&owner, &shop.site).await?, json!([]));
     assert_eq!(texts(&owner, newer["forum"].as_str().context("no forum")?).await?, ["A voucher"]);
     Ok(())

@@ -107,7 +107,8 @@ impl Stored {
             format!("{}/search-secure.php?uniqueFeedbackId={}&mid={}", hub.url, FORUMS[0], self.insult);
         hub.done(&format!("erase message {link} --yes")).await?;
         hub.done(&format!("erase image {}{} --yes", hub.url, self.images[1])).await?;
-        hub.done(&format!("erase user {} --yes", self.user.email())).await.map(drop)
+        let reply = hub.done(&format!("erase user {} --yes", self.user.email())).await?;
+        await_deletion(hub, &reply).await
     }
 
     async fn assert_hidden(&self, hub: &str) -> Result<()> {
@@ -281,7 +282,8 @@ async fn restore_keeps_authors_erasable_and_brings_back_no_retention_and_no_addr
 
     hub.done(&format!("erase retention --site {site} --off")).await?;
     gone.act(&removed, "", json!({"remove_site": {}})).await?;
-    gone.act("", "", json!({"erase_self": {}})).await?;
+    let reply = gone.act("", "", json!({"erase_self": {}})).await?;
+    await_deletion(&hub, &reply).await?;
     hub.done(&format!("forum close --name {} --yes", FORUMS[0])).await?;
     hub.done(&format!("restore {backup}")).await?;
     assert_eq!(retention("").await?["site_seconds"], 0);
