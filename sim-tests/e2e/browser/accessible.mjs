@@ -111,7 +111,9 @@ export default async (person, { forum }) => {
   }
   await isFaultless(ann, 'the operators\' page');
   // Without a mouse: a peer gets nothing new for a moment.
-  const first = ann.page.locator('#peers tbody tr').first();
+  // The row is found by its key, because any peer that is briefly away moves to the top.
+  const key = await ann.page.locator('#peers tbody tr').first().getAttribute('data-key');
+  const first = ann.page.locator(`#peers tbody tr[data-key="${key}"]`);
   await first.getByRole('button', { name: /^Pause/ }).press('Enter');
   await first.getByText('Paused').waitFor();
   await first.getByRole('button', { name: /^Resume/ }).press('Enter');

@@ -9,6 +9,8 @@ export default async (person) => {
   await ann.open(1);
   await ann.say('before');
   await ann.sees('before');
+  // A message can be pushed before it is confirmed. If the hub were killed in between, it would wait in the outbox with the others.
+  await ann.page.waitForFunction(() => !Object.keys(localStorage).some((key) => key.includes('/waiting/')));
 
   await please('kill all hubs');
   for (const words of SAID) {

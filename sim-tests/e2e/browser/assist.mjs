@@ -4,7 +4,7 @@
 // page may have fifty WebSockets, and programs that use simple-peer take part as well.
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
-import { bePatient } from './patient.mjs';
+import { bePatient, waitsForDisk } from './patient.mjs';
 import { hubs } from './people.mjs';
 
 // Two browsers may take longer to find one another than a newcomer waits for it: then another one comes.
@@ -177,7 +177,7 @@ async function asksBySimplePeer({ someone }, hash) {
 }
 
 export default async (person) => {
-  const ann = await look(person, 'Ann');
+  const ann = await look(person, 'Ann', { prepare: waitsForDisk });
   assert.equal(ann.asked, 1, 'there is nobody else yet');
   await kept(ann.someone);
   assert.equal(await ann.sees(), 1, 'when she comes again she has it');

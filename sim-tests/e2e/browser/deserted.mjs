@@ -21,6 +21,10 @@ export default async (person, { forum, email }) => {
   await ann.sees('before');
   await ann.page.goto('about:blank');
 
+  // A forum without peers counts as trouble with the hub, so their pages would be replaced while they write.
+  await ann.staysOnHub();
+  await owner.staysOnHub();
+
   await please('kill all peers, and restart the hubs');
   const body = `<!doctype html><title>Shop</title><script src="${hubs[0]}/embed.js" data-forum="${forum}" data-open async></script>`;
   await ann.page.route('http://site.example/**', (route) => route.fulfill({ contentType: 'text/html', body }));

@@ -125,10 +125,20 @@ export default async (person, { email }) => {
   const changeOldMessages = await readsLongChat(await person('Eve'));
   const inboxGoesOn = await worksInInbox(await person('Sam'), email('sam'));
 
+  // Both must finish writing on the page of the lost hub.
+  const letAnnMove = await ann.staysOnHub();
+  const letCleoMove = await cleo.staysOnHub();
+
   // Hubs of one machine share cookies, and others do not.
   await ann.page.context().clearCookies();
   await please('kill hub 1');
-  await Promise.all([writes(ann), sharesPicture(cleo), seesIt(olga, gone), changeOldMessages(), inboxGoesOn()]);
+  await Promise.all([
+    writes(ann).then(letAnnMove),
+    sharesPicture(cleo).then(letCleoMove),
+    seesIt(olga, gone),
+    changeOldMessages(),
+    inboxGoesOn(),
+  ]);
   await Promise.all([moves(ann), moves(cleo)]);
   await ann.sees('written when it was gone', 2 * PATIENCE);
   await ben.sees('written when it was gone');

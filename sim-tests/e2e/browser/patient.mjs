@@ -6,3 +6,14 @@ export const bePatient = (page) => page.addInitScript((usual) => {
   const { setTimeout } = window;
   window.setTimeout = (act, delay, ...more) => setTimeout(act, delay === usual ? 60_000 : delay, ...more);
 }, PATIENCE_MS);
+
+/** Stretches the timer of `soon` in `hub/web/assist/store.js`, after which a page takes a slow disk for an empty one. */
+export const waitsForDisk = ({ page }) => page.addInitScript(() => {
+  const DISK_WITHIN = 500;
+  const { setTimeout } = window;
+  window.setTimeout = (act, delay, ...more) => {
+    // Other timers have the same delay, but only this one passes `null` on.
+    const isForDisk = delay === DISK_WITHIN && more[0] === null;
+    return setTimeout(act, isForDisk ? 60_000 : delay, ...more);
+  };
+});

@@ -231,6 +231,14 @@ export class Person {
     return release;
   }
 
+  /**
+   * A page moves to another hub after eight seconds of trouble, which a slow machine can spend between two steps. This holds back the
+   * probes with which it looks for one. Resolves with a function that lets it move.
+   */
+  staysOnHub() {
+    return this.holdsBack(/\/favicon\.svg\?at=/);
+  }
+
   /** Types without sending. Only the last key is pressed: each takes its time. */
   async type(text) {
     const entry = this.place.locator('#message:enabled');
