@@ -103,8 +103,11 @@ async function post(path, options) {
     const sentence = type.startsWith('application/problem+json') ? JSON.parse(body).detail : type.startsWith('text/plain') && body;
     throw new RequestError(sentence ? sentence[0].toUpperCase() + sentence.slice(1) : text('server-error', response.status), response);
   }
-  // Whoever logs in goes on under a new id.
-  session = keep(response.headers.get('loop-session') ?? session);
+  // Whoever logs in goes on under a new id. Only a new id is stored: another tab may have logged in since this one got its own.
+  const nextSession = response.headers.get('loop-session');
+  if (nextSession) {
+    session = keep(nextSession);
+  }
   return body;
 }
 

@@ -65,6 +65,37 @@ async function logsIn({ olga: { page }, front, desk }, address = OLGA) {
   await page.locator('#account').waitFor();
 }
 
+/** A tab that was opened before the log-in still has the old session, and must not store it over the new one. */
+async function logsInBesideAnOlderTab(day) {
+  const { olga, front, desk } = day;
+  const olderTab = await olga.page.context().newPage();
+  const storedSession = () => olderTab.evaluate(() => [/(?:^|; )ses=([^;]+)/.exec(document.cookie)[1], localStorage.getItem('loop-chat/session')]);
+  await olderTab.goto(`${front}/sites`);
+  await olderTab.locator('#login').waitFor();
+  const [oldSession] = await storedSession();
+
+  await olga.comesToFront();
+  await logsIn(day);
+  // From here on, only the older tab can store a session.
+  await olga.page.goto('about:blank');
+  await eventually('the older tab sees the new session', async () => (await storedSession()).every((value) => !value.includes(oldSession)));
+  const afterLogIn = await storedSession();
+
+  // A tab that becomes visible asks for the counts, and sets its title when it has the answer.
+  await olderTab.bringToFront();
+  await olderTab.evaluate(() => {
+    document.title = '';
+    document.dispatchEvent(new Event('visibilitychange'));
+  });
+  await olderTab.waitForFunction(() => document.title);
+  assert.deepEqual(await storedSession(), afterLogIn);
+
+  await olderTab.close();
+  await olga.comesToFront();
+  await olga.page.goto(`${front}/sites#${desk.id}`);
+  await olga.page.locator('#tabs').waitFor();
+}
+
 async function turnsItOn({ olga, endpoint }) {
   const { page } = olga;
   await page.context().grantPermissions(['notifications']);
@@ -225,7 +256,7 @@ async function hearsOfATypo({ olga, cleo, desk }) {
   await cleo.page.locator('#contact').getByText('Follow the link in our mail').waitFor();
 }
 
-/** The page is left first, because its script writes the session's cookie again after each answer of the hub. */
+/** The page is left first, because the answer to a request in flight, or a chat that is loading, may set a session's cookie again. */
 async function losesSession(page) {
   await page.goto('about:blank');
   await page.context().clearCookies();
@@ -265,7 +296,8 @@ export default async (person) => {
   // Firefox's driver cannot hand a push to a service worker.
   const devTools = !FIREFOX && await olga.page.context().newCDPSession(olga.page);
   const day = { olga, cleo, front, desk, devTools, endpoint: `http://127.0.0.1:${service.address().port}/phone` };
-  for (const part of [logsIn, ...(devTools ? [turnsItOn, canInstall, isToldOnce, renews, sharesTheBrowser, logsOut, logsIn] : []), mendsAWebhook, hearsOfATypo]) {
+  const withPush = devTools ? [turnsItOn, canInstall, isToldOnce, renews, sharesTheBrowser, logsOut, logsIn] : [];
+  for (const part of [logsInBesideAnOlderTab, ...withPush, mendsAWebhook, hearsOfATypo]) {
     await part(day);
   }
 };
