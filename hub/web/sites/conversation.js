@@ -2,7 +2,7 @@
 
 import { h, isolated } from '../chat/view/dom.js';
 import { link } from '../chat/view/parts.js';
-import { ask, chatAddress, failed } from './api.js';
+import { ask, chatAddress, failed, isRefusal } from './api.js';
 import { button, hint, line } from './dom.js';
 import { banButton, markOf, nameOf } from './messages.js';
 import { outbox } from './outbox.js';
@@ -44,11 +44,39 @@ function chatFrame(site, conversation, { found_message_id: found, pictures }) {
 }
 
 /**
- * The hub refuses this if the conversation has a message that the page does not know yet.
+ * Returns the id of the conversation's last message if whoever is logged in wrote all that the page does not know yet, and otherwise `null`.
+ * @param {string} site
+ * @param {Conversation} known
+ */
+async function lastIdAfterOwnAnswers(site, known) {
+  /** @type {{ messages: { id: number, user_id: number }[], conversations: Conversation[] }} */
+  const { messages, conversations } = await ask(site, { show_conversation: { id: known.id } });
+  // The newest message comes first. One that the hub cannot read now has no author, so it counts as somebody else's.
+  const newCount = messages.findIndex(({ id }) => id === known.last_message_id);
+  const areOwn = newCount > 0 && messages.slice(0, newCount).every((message) => message.user_id === outbox.author);
+  return areOwn ? conversations[0].last_message_id : null;
+}
+
+/**
+ * The hub refuses this if the conversation has a message that the page does not know yet. The page learns even of its user's own answers
+ * a moment after the chat shows them, so it asks once more if nothing else is new.
  * @param {string} site
  * @param {Conversation} conversation
  */
-export const toggleDone = (site, { id, done, last_message_id }) => ask(site, { resolve_conversation: { id, done: !done, last_message_id } });
+export async function toggleDone(site, conversation) {
+  const { id, done } = conversation;
+  const resolveAt = (/** @type {number} */ lastId) => ask(site, { resolve_conversation: { id, done: !done, last_message_id: lastId } });
+  try {
+    await resolveAt(conversation.last_message_id);
+  } catch (error) {
+    const isConflict = isRefusal(error) && error.status === 409;
+    const lastId = isConflict && await lastIdAfterOwnAnswers(site, conversation);
+    if (!lastId) {
+      throw error;
+    }
+    await resolveAt(lastId);
+  }
+}
 
 /** @param {Conversation} conversation */
 function factsOf({ sub, email, page, gets_mail: getsMail, mail_refused: isRefused }) {

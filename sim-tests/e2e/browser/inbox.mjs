@@ -143,7 +143,7 @@ async function searches({ olga }) {
   await olga.place.locator('#pictures img').waitFor();
   await olga.say('Is it this house?');
   await olga.item('this house').locator('.picture img').waitFor();
-  // The inbox learns of the answer later than the chat, and then draws its header again. Until then, the hub refuses "Mark as done".
+  // The inbox learns of the answer later than the chat, and then draws its header again. That must not happen while the menu is checked.
   await page.waitForFunction((heading) => !heading.isConnected, headingBeforeAnswer);
   await page.getByLabel('More options').click();
   await isFine(olga, 'options');
@@ -341,6 +341,32 @@ async function usesKeysAndAPhone({ olga }) {
   await page.locator('.row:focus').filter({ hasText: 'green tea' }).waitFor();
 }
 
+/** A button of an earlier header knows only the messages of its time, like that of an inbox which has not caught up. */
+async function marksDoneRightAfterAnswering({ olga, desk }) {
+  const { page } = olga;
+  const currentButton = () => page.getByRole('button', { name: 'Mark as done' }).elementHandle();
+  const jo = await customer(desk, 'Jo');
+  await page.setViewportSize(DESKTOP);
+  await jo.writes('Is there rooibos?');
+  await opens(olga, 'rooibos');
+  const beforeQuestion = await currentButton();
+
+  await jo.writes('And honeybush?');
+  await page.waitForFunction((button) => !button.isConnected, beforeQuestion);
+  const beforeAnswer = await currentButton();
+  const row = page.locator('.row').filter({ hasText: 'honeybush' });
+  await row.waitFor();
+  await olga.say('We have both');
+  await olga.sees('We have both');
+
+  await beforeQuestion.evaluate((button) => button.click());
+  await page.locator('#said').filter({ hasText: 'read it first' }).waitFor();
+
+  await beforeAnswer.evaluate((button) => button.click());
+  await page.locator('.conversation iframe').waitFor({ state: 'detached' });
+  await row.waitFor({ state: 'detached' });
+}
+
 async function leaves({ olga, desk }) {
   const { page } = olga;
   await page.setViewportSize(DESKTOP);
@@ -370,7 +396,7 @@ export default async (person) => {
   await logsIn(day.olga, OLGA, `#${desk.id}`);
   const parts = [
     answersInTheChat, sharesAConversation, knowsWhoWrites, keepsDrafts, searches, hearsOfOtherSites, answersInAPublicChat, readsOnlyWhatIsOnScreen,
-    answersOnABadLine, usesKeysAndAPhone, leaves,
+    answersOnABadLine, usesKeysAndAPhone, marksDoneRightAfterAnswering, leaves,
   ];
   for (const part of parts) {
     await part(day);
