@@ -29,6 +29,9 @@ const ASK_WITHIN: Duration = Duration::from_secs(15);
 /// How long a hub may take to name a leader.
 const LEADER_WITHIN: Duration = Duration::from_secs(20);
 
+/// How long a new group may take to reach its feature level.
+const LEVEL_WITHIN: Duration = Duration::from_secs(60);
+
 /// How long peers may take to have on disk what is in the log.
 const ON_DISK_WITHIN: Duration = Duration::from_secs(20);
 
@@ -72,7 +75,23 @@ impl System {
         config.admin_token = Some(ADMIN_TOKEN.to_owned());
         change(&mut config);
         let cluster = LocalCluster::start(config).await?;
-        Ok(Self { cluster, folder, is_well: false })
+        let system = Self { cluster, folder, is_well: false };
+        system.wait_for_level().await?;
+        Ok(system)
+    }
+
+    /// Hubs are ready before a new group has raised its feature level, and each refuses newer features until it has applied that.
+    async fn wait_for_level(&self) -> Result<()> {
+        for (address, hub) in self.admin()?.each() {
+            eventually("at the newest feature level", LEVEL_WITHIN, || async {
+                let status = hub.status().await.map_err(|error| error.to_string())?;
+                // The hubs may be of an earlier release, which knows fewer levels than this test.
+                let is_raised = status.hubs.iter().all(|member| member.level <= status.level);
+                ensure(is_raised, || format!("{address} is at level {}", status.level))
+            })
+            .await;
+        }
+        Ok(())
     }
 
     /// Where everything is kept; gone with the system, unless something fails.

@@ -227,8 +227,8 @@ impl<'a> Hostile<'a> {
                 let code = verdict.rejection.map(|rejection| rejection.code().as_str_name().to_owned());
                 tell(Event::Verdict { code: code.unwrap_or_default() });
             }
-            FromHub::Heartbeat(_)
-            | FromHub::GoAway(_)
+            FromHub::Heartbeat(_) => self.repeat_false_position().await,
+            FromHub::GoAway(_)
             | FromHub::Export(_)
             | FromHub::Scrub(_)
             | FromHub::FilesDeleted(_)
@@ -237,6 +237,19 @@ impl<'a> Hostile<'a> {
             | FromHub::ContentKeptPage(_) => {}
         }
         Ok(())
+    }
+
+    /// A hub that cannot ask its leader within half a second does not judge a position, and expects the peer to state it again.
+    /// The first one that it judges ends the stream, so only one breach is counted.
+    async fn repeat_false_position(&self) {
+        let attempt = self.options.attempt;
+        if !matches!(attempt, Attempt::EndOfIds | Attempt::Early | Attempt::Cursor) {
+            return;
+        }
+        for kind in lies::unasked(attempt, self.options.victim, self.newest) {
+            // A stream that is gone says so when it is read.
+            let _ = self.say(kind).await;
+        }
     }
 
     fn assigned(&mut self, forum: u32, assignment: &v1::Assignment) {

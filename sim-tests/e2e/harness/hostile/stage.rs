@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use futures::future::try_join_all;
+use loop_admin::Admin;
 use loop_atomjump::Rule;
 use loop_local::Who;
 use loop_proto::v1::PeerInfo;
@@ -23,6 +24,10 @@ use crate::{
 const WITHIN: Duration = Duration::from_secs(20);
 /// How long a writer waits whose forum's primary is hostile: until another peer has its place, and a machine is busy.
 const WRITTEN_WITHIN: Duration = Duration::from_secs(15);
+
+/// Lets the hostile peer stall for a few seconds. By default, one second costs it its task, so that its lie is merely late, and its stream,
+/// which it never resumes. Two attempts wait for a takeover, which must leave their writes enough of the hubs' ten seconds.
+const PATIENT_WITH_PEERS: [&str; 4] = ["--takeover-ms", "4000", "--peer-heartbeat-ms", "2000"];
 
 /// Messages written at once where there are to be many.
 const AT_ONCE: u64 = 10;
@@ -66,7 +71,11 @@ impl Stage {
     pub async fn set() -> Result<Self> {
         // What a hostile peer holds stays its own until it loses it: nothing moves but by what it does.
         let balance = ["--balance", "false"].map(str::to_owned);
-        let system = System::start_with(|config| config.hub_args.extend(balance)).await?;
+        let system = System::start_with(|config| {
+            config.hub_args.extend(balance);
+            config.hub_args.extend(PATIENT_WITH_PEERS.map(str::to_owned));
+        })
+        .await?;
         let mut stage = Self { system, forums: Vec::new(), turn: 0 };
         for at in 0..3 {
             let name = unique("ajps_victim_");
@@ -122,29 +131,33 @@ impl Stage {
     /// Waits until its hub has read everything that it has said: a position it tells after that is known.
     pub async fn settled(&self, hostile: &HostilePeer) -> Result<()> {
         let newest = self.system.admin()?.status().await?.newest_task;
+        let (_, own_hub) = self.system.admin()?.each().swap_remove(self.turn % 3);
         eventually("heard to the end", WITHIN, || async {
-            let this = self.listed(hostile).await.map_err(|error| error.to_string())?;
+            let this = Self::listed(&own_hub, hostile).await.map_err(|error| error.to_string())?;
             holds(this.as_ref().is_some_and(|peer| peer.cursor >= newest), || format!("{this:?}"))
         })
         .await;
         Ok(())
     }
 
-    /// The peer as operators are shown it.
-    async fn listed(&self, hostile: &HostilePeer) -> Result<Option<PeerInfo>> {
-        let peers = self.system.admin()?.peers().await?;
+    /// The peer as operators are shown it by this hub.
+    async fn listed(hub: &Admin, hostile: &HostilePeer) -> Result<Option<PeerInfo>> {
+        let peers = hub.peers().await?;
         Ok(peers.into_iter().find(|peer| peer.peer_id == hostile.peer))
     }
 
     /// Gives it a forum of its own as any peer gets one, by being the least loaded, and has somebody write there: it is
     /// told that the message is stored, whatever the peer does.
     pub async fn lure(&mut self, hostile: &HostilePeer) -> Result<Attacked> {
-        eventually("counted on", WITHIN, || async {
-            let this = self.listed(hostile).await.map_err(|error| error.to_string())?;
-            let counts = this.as_ref().is_some_and(|peer| peer.proven && peer.connected_to.is_some());
-            holds(counts, || format!("{this:?}"))
-        })
-        .await;
+        // The visitor's hub places the forum by its own view, and the leader takes it from a primary that it does not see.
+        for (address, hub) in self.system.admin()?.each() {
+            eventually("counted on", WITHIN, || async {
+                let this = Self::listed(&hub, hostile).await.map_err(|error| error.to_string())?;
+                let counts = this.as_ref().is_some_and(|peer| peer.proven && peer.connected_to.is_some());
+                holds(counts, || format!("{address} shows {this:?}"))
+            })
+            .await;
+        }
         let visitor = Visitor::arrive(&self.hub(self.turn + 1), &unique("ajps_lure_")).await?;
         let mut attacked = Attacked { visitor: visitor.patient_for(WRITTEN_WITHIN), written: Vec::new() };
         self.write(&mut attacked).await?;
