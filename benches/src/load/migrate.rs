@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
 use loop_admin::Admin;
-use loop_proto::v1::{ForumInfo, InvitationStatus, show_forum_request::Which};
+use loop_proto::v1::{ForumInfo, InvitationStatus, PeerState, show_forum_request::Which};
 use tokio::time::{Instant, sleep};
 
 use super::{
@@ -25,6 +25,9 @@ const PEOPLE: u32 = 40;
 
 /// How long one move may take.
 const MOVE_WITHIN: Duration = Duration::from_secs(600);
+
+/// How long a spare peer may take to reconnect. The load of filling the forum can make it miss its heartbeats.
+const RECONNECT_WITHIN: Duration = Duration::from_secs(60);
 
 /// What to move, and under which load.
 #[derive(Args, Clone, Copy, Debug)]
@@ -92,10 +95,19 @@ async fn fill(system: &System, forum: &str, messages: u64) -> Result<()> {
 /// The forum's primary, and a connected peer that has no part in it.
 async fn ends(admin: &Admin, info: &ForumInfo) -> Result<(u32, u32)> {
     let assignment = info.assignment.as_ref().context("no assignment")?;
-    let peers = admin.peers().await?;
-    let free = peers.iter().find(|p| p.connected_to.is_some() && !assignment.replicas.contains(&p.peer_id));
-    let free = free.context("every peer holds the forum already: more peers than replicas are needed")?;
-    Ok((assignment.primary, free.peer_id))
+    let until = Instant::now() + RECONNECT_WITHIN;
+    loop {
+        let mut spare = admin.peers().await?;
+        spare.retain(|peer| peer.state() != PeerState::Removed);
+        spare.retain(|peer| !assignment.replicas.contains(&peer.peer_id));
+        ensure!(!spare.is_empty(), "every peer holds the forum already: more peers than replicas are needed");
+
+        if let Some(connected) = spare.iter().find(|peer| peer.connected_to.is_some()) {
+            return Ok((assignment.primary, connected.peer_id));
+        }
+        ensure!(Instant::now() < until, "no spare peer has connected within {RECONNECT_WITHIN:?}");
+        sleep(Duration::from_millis(100)).await;
+    }
 }
 
 /// Waits until the move is over and nothing of it is left.

@@ -151,7 +151,7 @@ async fn climb(
                 _ if interrupt.is_cancelled() => return Ok(Some("The storm was interrupted.".to_owned())),
                 _ if stop.is_cancelled() => return bound("minutes", options.minutes),
                 Some(Trouble::Unexpected(what)) => bail!("the hub has refused a visitor: {what}"),
-                Some(Trouble::Rate(option)) => *option = rate_limit(hub, began.elapsed()).await,
+                Some(Trouble::Rate(option)) => *option = rate_limit(hub, began).await,
                 _ => {}
             }
             let (verdict, is_final) = (judge(&step, report.limits), step.is_final());
@@ -168,9 +168,11 @@ async fn climb(
     bound("visitors", options.visitors)
 }
 
-/// The rate limit that has refused most, of those that began to within this time.
-async fn rate_limit(hub: &Admin, within: Duration) -> Option<String> {
+/// The rate limit that has refused most, of those that have started refusing since the storm `began`.
+async fn rate_limit(hub: &Admin, began: Instant) -> Option<String> {
     let held = hub.held_back(0).await.ok()?.held;
+    // Measure after the reply, because the hub's durations include the time that the request took to reach it.
+    let within = began.elapsed();
     let first = held.into_iter().find(|one| Duration::from_millis(one.for_ms) <= within)?;
     Some(format!("the hub's --{} {}", first.limit, first.per_minute))
 }
