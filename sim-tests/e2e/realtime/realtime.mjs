@@ -21,6 +21,8 @@ async function everyGeneration() {
     sortedAndUnique(client.list);
     assert.deepEqual(Object.keys(client.lists.at(-1)), ['list']);
     await watcher.sees(name);
+    // Each direction between two hubs has its own link, so the sender's hub may not know of the watcher yet.
+    await client.sees('watcher');
     sortedAndUnique(watcher.list);
 
     client.say(name, 'watcher', `${TEXT} of ${name}`, { extra: { deep: [1, null, 'ü'] }, big: 1e21 });
@@ -63,6 +65,14 @@ async function tabs() {
   const silent = await new Client(1).connected();
   await Promise.all([...anna, ...billy, bystander].map((client) => client.sees('Anna', 'Billy', 'Carl')));
   const everybody = [...anna, ...billy];
+
+  // A name in the list proves only one of its clients. A hub reports its users in order, so a later user proves them all.
+  // On hub 1, that later user is Carl.
+  const markers = await Promise.all([2, 3].map((hub) => new Client(hub).as(`marker ${hub}`)));
+  await Promise.all([...everybody, bystander].map((client) => client.sees('marker 2', 'marker 3')));
+  markers.forEach((client) => client.close());
+  await Promise.all([...everybody, bystander].map((client) => client.misses('marker 2', 'marker 3')));
+
   const last = async (text, from, clients) => {
     from.say('Anna', 'Billy', text);
     await Promise.all(clients.map((client) => client.gets(text)));
@@ -148,6 +158,7 @@ async function nonsense() {
     const again = socket.connected ? client : await new Client(1, { version }).connected();
     await again.as(name);
     await watcher.sees(name);
+    await again.sees('watcher');
     again.say(name, 'watcher', `still here ${version}`);
     await watcher.gets(`still here ${version}`);
     assert.ok(!again.list.includes('ghost') && !again.list.includes('undefined') && !again.list.includes(''));
@@ -184,6 +195,7 @@ async function callbacks() {
 // More at once than one request may have: clients divide it, and all of it arrives in order.
 async function much() {
   const [one, two] = [await new Client(1, { transport: 'polling' }).as('one'), await new Client(2, { transport: 'polling' }).as('two')];
+  await one.sees('two');
   const text = (n) => `${n} ${'ü'.repeat(5_000)}`;
   for (let n = 0; n < 40; n += 1) one.say('one', 'two', text(n));
   await two.gets(text(39));
@@ -243,6 +255,7 @@ async function balanced() {
   const watcher = await new Client(1).as('watcher');
   await Promise.all(['1.4.5', '2.5.0', '4.8.4'].map(async (version) => {
     const client = await new Client(HUBS.length, { version, transport: 'polling' }).as(`Zoë ${version}`);
+    await client.sees('watcher');
     for (let n = 0; n < 20; n += 1) client.say(`Zoë ${version}`, 'watcher', `${version} ${n}`);
     await watcher.gets(`${version} 19`);
     assert.equal(client.socket.connected, true, `${client.what}: ${client.errors}`);
@@ -302,6 +315,8 @@ async function hubs() {
   await one.gets('to the dead');
   const lists = [one.lists.length, two.lists.length];
 
+  // These clients' lists are from before the kill, and say nothing of what the new hub 3 knows.
+  for (const client of [three, four]) client.lists = [];
   await please('start 3');
   // Clients come back by themselves; everybody sees them, and they everybody.
   await Promise.all([one, two, three, four].map((client) => client.sees('one', 'two', 'three', 'four')));
