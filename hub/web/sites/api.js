@@ -72,7 +72,15 @@ function keep(id) {
 }
 
 const newSession = () => Array.from(crypto.getRandomValues(new Uint8Array(26)), (byte) => (byte % 32).toString(32)).join('');
-let session = keep(/(?:^|; )ses=([\w,-]+)/.exec(document.cookie)?.[1] ?? newSession());
+const sessionOfCookie = () => /(?:^|; )ses=([\w,-]+)/.exec(document.cookie)?.[1];
+let session = keep(sessionOfCookie() ?? newSession());
+
+/** Continues in the browser's session, which a log-in in another tab may have replaced. Returns whether it has changed. */
+export function adoptSession() {
+  const before = session;
+  session = sessionOfCookie() ?? session;
+  return session !== before;
+}
 
 export const currentSession = () => session;
 

@@ -2,7 +2,7 @@
 
 import { h, inputById } from '../chat/view/dom.js';
 import { alertChoices, alertOfNews, waitingIn } from './alerts.js';
-import { ask, collect, failed, script, tellChats } from './api.js';
+import { adoptSession, ask, collect, failed, script, tellChats } from './api.js';
 import { showLapsed, showUnsent } from './banners.js';
 import { attempt, button, onSubmit } from './dom.js';
 import { embed } from './embed.js';
@@ -124,6 +124,10 @@ async function draw() {
   const number = ++draws;
   isOutdated = true;
   isEditing = false;
+  if (adoptSession()) {
+    // Waiting answers are not sent until the page knows whose session this is.
+    outbox.author = 0;
+  }
   const [profile, { items, reply: listed }] = await Promise.all([fetchProfile(), listSites()]);
   const [{ email }, sites, mayCreate] = [profile, /** @type {Site[]} */ (items), listed.policy.enabled && listed.policy.creators !== 'operator'];
   const [wanted, place = ''] = window.location.hash.slice(1).split('/');

@@ -90,6 +90,10 @@ async function logsInBesideAnOlderTab(day) {
   await olderTab.waitForFunction(() => document.title);
   assert.deepEqual(await storedSession(), afterLogIn);
 
+  // In its old session, the tab would find no sites, and would end their notifications in this browser.
+  await olderTab.evaluate((site) => { window.location.hash = site; }, desk.id);
+  await olderTab.locator('#tabs').waitFor();
+
   await olderTab.close();
   await olga.comesToFront();
   await olga.page.goto(`${front}/sites#${desk.id}`);
