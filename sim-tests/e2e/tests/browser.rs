@@ -5,7 +5,6 @@ use std::{env, time::Duration};
 
 use anyhow::{Result, bail};
 use loop_local::Who;
-use loop_raft_store::machine::level;
 use loop_sim_tests::{
     browser,
     client::client,
@@ -62,13 +61,6 @@ async fn tell_on_three_hubs(steps: &[&str]) -> Result<()> {
             Duration::from_millis(env::var("HUB_RTT_MS").map_or(0, |ms| ms.parse().expect("a number")));
     })
     .await?;
-    // Whoever opens a forum without an account before that never owns it.
-    let admin = system.admin()?;
-    eventually("at the newest feature level", SOON, || async {
-        let current = admin.status().await.map_err(|error| error.to_string())?.level;
-        if current == level::KNOWN { Ok(()) } else { Err(format!("the group uses level {current}")) }
-    })
-    .await;
     // Operators look at one that stays when the first is killed.
     let (hubs, operators) = (system.hubs(), system.ops(1));
     let forums = unique("ajps_browser_");

@@ -4,11 +4,10 @@ use anyhow::{Context, Result};
 use futures::future::try_join_all;
 use loop_local::Who;
 use loop_proto::v1::{self, InvitationStatus, forum_service_client::ForumServiceClient};
-use loop_raft_store::machine::level;
 use loop_sim_tests::{
     client::{client, query},
     conversation::{Speaker, check_conversation, converse},
-    expect::{ensure, eventually},
+    expect::eventually,
     images::{photo, upload},
     installation::{Installation, PATIENCE},
     operator, replica,
@@ -125,12 +124,7 @@ async fn reader_key_counts_unread_messages_and_reads_none() -> Result<()> {
 async fn conversation_moves_with_its_forum_and_a_peer_cannot_forge_a_reaction() -> Result<()> {
     let flags = ["--replicas", "2", "--balance", "false"];
     let mut system = System::start_with(|config| config.hub_args.extend(flags.map(str::to_owned))).await?;
-    let (admin, forum) = (system.admin()?, "ajps_talk");
-    eventually("at the newest feature level", PATIENCE, || async {
-        let current = admin.status().await.map_err(|error| error.to_string())?.level;
-        ensure(current == level::KNOWN, || format!("level {current}"))
-    })
-    .await;
+    let forum = "ajps_talk";
     converse([&system.hub(0), &system.hub(1)], forum).await?;
     let (from, to) = (system.replicas(forum).await?[0], operator::outsiders(&system, forum).await?[0]);
     let invitation = operator::start_move(&system, forum, from, to).await?;

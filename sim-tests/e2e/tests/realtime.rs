@@ -25,9 +25,18 @@ use crate::programs::{a_bot_answers_each_message_once_and_in_order, python};
 /// How long the whole story may take.
 const STORY_WITHIN: Duration = Duration::from_secs(360);
 
+/// Starts hubs whose links outlast a stall of some seconds. A link that breaks leaves the messages in flight unconfirmed.
+pub async fn start_system() -> Result<System> {
+    System::start_with(|config| {
+        config.peers = 1;
+        config.hub_args.extend(["--peer-heartbeat-ms", "1000"].map(str::to_owned));
+    })
+    .await
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn programs_and_socket_io_clients_go_on_while_hubs_are_killed() -> Result<()> {
-    let mut system = System::start_with(|config| config.peers = 1).await?;
+    let mut system = start_system().await?;
     let bot = a_bot_answers_each_message_once_and_in_order(&mut system);
     tell("a bot answers each message once and in order although its hub is killed", bot).await;
     system.cluster.start_all().await?;

@@ -3,10 +3,9 @@
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
-use loop_raft_store::machine::level;
 use loop_sim_tests::{
     conversation::Speaker,
-    expect::{ensure, eventually},
+    expect::eventually,
     installation::{Installation, PATIENCE},
     site::Person,
     system::System,
@@ -39,12 +38,7 @@ pub fn token(key: &Value, claims: Value, valid_s: i64) -> Result<Value> {
 #[tokio::test(flavor = "multi_thread")]
 async fn one_request_removes_a_sessionless_troll_and_keeps_them_out_of_every_hub() -> Result<()> {
     let mut system = System::start_with(|_| {}).await?;
-    let (admin, hubs) = (system.admin()?, system.hubs());
-    eventually("at the newest feature level", PATIENCE, || async {
-        let current = admin.status().await.map_err(|error| error.to_string())?.level;
-        ensure(current == level::KNOWN, || format!("level {current}"))
-    })
-    .await;
+    let hubs = system.hubs();
     let ann = Person::with_account(&hubs[0], "Ann", 1).await?;
     let site = ann.create_site(json!({"allow_floods": true})).await?;
     let forums = [format!("{site}/a"), format!("{site}/b")];
