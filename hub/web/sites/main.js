@@ -278,7 +278,9 @@ failover.lost.on(() => show({ offline: true }));
 // Without a stream, each failed attempt to open one leads here, so the inbox stays current.
 failover.restored.on(() => {
   show({ offline: false });
-  return isOutdated && !isEditing && !inbox?.current ? attempt(() => enter(panel)) : refreshQuietly();
+  // An open conversation stays, unless the page has yet to learn whose session it has adopted.
+  const keepsConversation = inbox?.current && (outbox.author || inbox.current.chat()?.isBusy());
+  return isOutdated && !isEditing && !keepsConversation ? attempt(() => enter(panel)) : refreshQuietly();
 });
 inputById('panel').addEventListener('input', () => { isEditing = !inbox; });
 document.addEventListener('visibilitychange', () => document.hidden || Promise.all([refreshQuietly(), shownSite && ownDevice(shownSite)]));
