@@ -11,7 +11,7 @@ use loop_sim_tests::{
 };
 use serde_json::{Value, json};
 
-use crate::sites::token;
+use crate::{erasure::await_deletion, sites::token};
 
 /// A site with one forum, and two visitors at one address.
 pub struct Site {
@@ -101,7 +101,8 @@ async fn reactions_are_real_emoji_pass_the_filters_and_go_with_their_authors_mes
         assert_eq!(react(ian, emoji).await?, status, "{emoji}");
     }
     react(lan, "👍").await?;
-    site.act(json!({"delete_messages": {"user_id": ian.user().await?}})).await?;
+    let reply = site.act(json!({"delete_messages": {"user_id": ian.user().await?}})).await?;
+    await_deletion(&site.hub, &reply).await?;
     let left = site.messages().await?;
     assert_eq!(left.as_array().map(Vec::len), Some(1), "Lan is not Ian: {left}");
     assert_eq!(left[0]["reactions"], json!([{"emoji": "👍", "user_ids": [lan.user().await?]}]));
@@ -180,12 +181,17 @@ async fn an_erased_name_leaves_replies_that_were_begun_earlier_or_are_held() -> 
     )
     .await?;
     lan.call("POST messages", json!({"forum": forum, "text": "casino", "reply_to": reply_to})).await?;
-    let rows = async || anyhow::Ok(lan.get("search-chat.php", &[("passcode", forum)]).await?.body);
-    assert!(rows().await?.matches("Ian").count() > 1);
-    ian.act("", "", json!({"erase_self": {}})).await?;
+    // Without `records`, AtomJump lists only the newest message.
+    let fields = [("passcode", forum.as_str()), ("records", "25")];
+    let rows = async || anyhow::Ok(lan.get("search-chat.php", &fields).await?.body);
+    let before = rows().await?;
+    assert!(before.contains(r"(\u21a9 Ian"), "the reply names its original's author: {before}");
+
+    let reply = ian.act("", "", json!({"erase_self": {}})).await?;
+    await_deletion(&site.hub, &reply).await?;
     site.decide("approve").await?;
     let rows = rows().await?;
-    assert!(rows.contains("casino") && !rows.contains("Ian"), "{rows}");
+    assert!(rows.contains("yes") && rows.contains("casino") && !rows.contains("Ian"), "{rows}");
     Ok(())
 }
 
