@@ -38,6 +38,7 @@ async fn all_told(person: &Person, forum: &str, id: u64) -> Result<String> {
     let names = [
         ("passcode", forum),
         ("uniqueFeedbackId", forum),
+        ("records", "25"),
         ("format", "csv"),
         ("q", "Lane"),
         ("at", "0"),
