@@ -235,13 +235,10 @@ async fn messages_expire_only_once_the_owner_has_said_so() -> Result<()> {
     let (owner, visitor) =
         (Person::with_account(&hub.url, "Ann", 1).await?, Person::new(&hub.url, "Ben", 2)?);
     let forum = format!("{}/chat", owner.create_site(json!({})).await?);
-    visitor
-        .say(
-            &forum,
-            "short-lived",
-            &[("general", &format!("decayTime:{}", UNIX_EPOCH.elapsed()?.as_secs() + 2))],
-        )
-        .await?;
+    let proposed_s = UNIX_EPOCH.elapsed()?.as_secs() + 2;
+    visitor.say(&forum, "short-lived", &[("general", &format!("decayTime:{proposed_s}"))]).await?;
+    // Only messages from before the date decay, and a slow hub may have stored this one after the proposed date.
+    let decays_at_s = proposed_s.max(UNIX_EPOCH.elapsed()?.as_secs() + 1);
     // Longer than the leader waits between two looks.
     tokio::time::sleep(Duration::from_secs(4)).await;
     visitor.post(&forum, KEPT).await?;
@@ -249,7 +246,8 @@ async fn messages_expire_only_once_the_owner_has_said_so() -> Result<()> {
 
     let proposed =
         owner.act("", &forum, json!({"show_retention": {}})).await?["retention"]["proposed_decay_s"].clone();
-    owner.act("", &forum, json!({"set_retention": {"decays_at_s": proposed}})).await?;
+    assert_eq!(proposed, proposed_s);
+    owner.act("", &forum, json!({"set_retention": {"decays_at_s": decays_at_s}})).await?;
     eventually("decayed", PATIENCE, || async {
         let shown = visitor.read(&forum).await?;
         ensure!(shown.len() == 1 && shown[0].contains(KEPT), "{shown:?}");
