@@ -9,7 +9,7 @@
  */
 
 export const SIZES = {
-  full: { rounds: 3, roundMs: 2000, forums: 200, messagesEach: 100, messages: 1_000_000, watchers: 5000, pushes: 60, conversations: 10_000 },
+  full: { rounds: 7, roundMs: 2000, forums: 200, messagesEach: 100, messages: 1_000_000, watchers: 5000, pushes: 60, conversations: 10_000 },
   // This size only shows that the parts work. Its figures mean nothing.
   tiny: { rounds: 1, roundMs: 200, forums: 4, messagesEach: 25, messages: 600, watchers: 200, pushes: 10, conversations: 150 },
 };
