@@ -30,6 +30,24 @@ impl TestSite {
         self.state.sites().clone()
     }
 
+    pub fn state(&self) -> HubState {
+        self.state.clone()
+    }
+
+    /// Signs on the person with this number, and returns their user id.
+    pub fn sign_on(&mut self, person: u8) -> u32 {
+        let session_id = format!("{person:032x}");
+        self.apply(Body::SignInUser(v1::SignInUser {
+            scope: SITE.to_bytes(),
+            subject: vec![person; 16].into(),
+            name: format!("Person {person}"),
+            session_id: session_id.clone(),
+            next_session_id: session_id.clone(),
+            ..Default::default()
+        }));
+        self.state.user_of(&session_id).expect("a sign-on begins a session")
+    }
+
     pub fn store(&mut self, value: Value) {
         let store = vec![Entry::of(SITE, value).to_wire()];
         self.apply(Body::ChangeSites(v1::ChangeSites {

@@ -21,8 +21,7 @@ const act = (site, action, session = owner) => post('site', { site: site?.id, ac
 
 const create = async (more = {}) => (await act(null, { create: { name: 'Tea', origins: [SHOP], ...more } })).sites[0];
 
-// A hub can list a new member of another hub before it has applied their first sign-on, and refuses their messages until then.
-// It catches up with the log before it answers a site action.
+// A hub learns a new member's `sub` only from the log. It catches up with the log before it answers a site action.
 const catchUp = (hub, site) => post('site', { site: site.id, action: { show: {} } }, owner, hub);
 
 const tokenOf = (site, name, sub = name) => jwt.sign({ sub, name }, site.keys[0], { expiresIn: '1h' });
@@ -85,7 +84,6 @@ async function apart() {
   await Promise.all([ann, bob].map((client) => client.sees('Ann', 'Bob')));
   assert.deepEqual(bob.lists.at(-1), { list: ['Ann', 'Bob'], ids: [ann.id, bob.id], left_out: 0 });
 
-  await Promise.all([1, 2].map((hub) => catchUp(hub, tea)));
   assert.equal(await outcome(stranger, { to_id: bob.id, text: 'from another site' }), 'offline');
   assert.equal(await outcome(ann, { to_id: stranger.id, text: 'to another site' }), 'offline');
   for (const to of ['Ann', `${tea.id}${ann.id}:Ann`]) assert.equal(await outcome(open, { from: 'Bob', to, text: 'open' }), 'offline');
@@ -100,10 +98,10 @@ async function apart() {
 
   const namesake = await enter(3, tea, 'Bob', { sub: 'another Bob' });
   await until('Ann sees both', () => ann.list.length === 3);
-  await catchUp(1, tea);
   assert.equal(await outcome(ann, { to: 'Bob', text: 'which?' }), 'invalid_message');
   assert.equal(await outcome(ann, { to_id: namesake.id, text: 'this one' }), 'delivered');
   await namesake.gets('this one');
+  await catchUp(1, tea);
   assert.equal(await outcome(ann, { to_sub: 'another Bob', text: 'by our own id' }), 'delivered');
   assert.equal((await namesake.gets('by our own id')).to_id, namesake.id);
   assert.equal(await outcome(ann, { to_sub: 'Cy' }), 'offline');

@@ -139,8 +139,7 @@ impl SiteRules for Rules {
         from: Option<IpAddr>,
     ) -> Result<(), Refusal> {
         self.check(|state, now| {
-            check_access(state, site, sender, now)?;
-            state.site_access(recipient, site, now).map_err(|_| Refusal::offline())?;
+            check_parties(state, site, sender, recipient, now)?;
             let address = from.map_or(0, |from| address_hash(state, site, None, from));
             let message = v1::Sender { scope: site.to_bytes(), address, recipient, ..Default::default() };
             state.admit_direct(sender, &message, now).map_err(|denial| denied(&denial))
@@ -169,6 +168,27 @@ fn user_with_subject(sites: &SiteTable, site: Scope, subject: [u8; 16]) -> Optio
         Value::Identity(known) => Some(known.user_id),
         _ => None,
     }
+}
+
+/// Checks that the sender and the recipient of a message are members of the site.
+///
+/// News of a member of another hub can arrive before this hub has applied their first sign-on. Such a user passes here,
+/// because their own hub knows them, and checks the same message.
+fn check_parties(
+    state: &HubState,
+    site: Scope,
+    sender: u32,
+    recipient: u32,
+    now: HubTime,
+) -> Result<(), Refusal> {
+    let is_known = |user: u32| u64::from(user) < state.ids().user;
+    if is_known(sender) {
+        check_access(state, site, sender, now)?;
+    }
+    if is_known(recipient) {
+        state.site_access(recipient, site, now).map_err(|_| Refusal::offline())?;
+    }
+    Ok(())
 }
 
 fn check_access(state: &HubState, site: Scope, user: u32, now: HubTime) -> Result<(), Refusal> {
@@ -238,6 +258,26 @@ mod tests {
         let before = site.table();
         site.remove(identity("ann"));
         assert!(sites_to_check(&before, &site.table()).contains(&SITE));
+    }
+
+    #[test]
+    fn a_lagging_hub_passes_the_messages_of_a_new_member_and_still_checks_the_other_party() {
+        let mut site = TestSite::new(false);
+        let member = site.sign_on(1);
+        let banned = site.sign_on(2);
+        site.store(Value::Ban(v1::SiteBan { user_id: banned, ..Default::default() }));
+        let lagging = site.state();
+        let newcomer = site.sign_on(3);
+
+        for (case, sender, recipient, passes) in [
+            ("to the newcomer", member, newcomer, true),
+            ("from the newcomer", newcomer, member, true),
+            ("from a banned member", banned, newcomer, false),
+            ("to a banned member", newcomer, banned, false),
+        ] {
+            let checked = check_parties(&lagging, SITE, sender, recipient, lagging.now());
+            assert_eq!(checked.is_ok(), passes, "{case}");
+        }
     }
 
     #[test]
