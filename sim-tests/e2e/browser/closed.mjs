@@ -43,6 +43,19 @@ export default async (person) => {
   await isKeptOut('banned');
   await bob.seesNoMore('among us');
 
+  // A stranger is kept out although the snippet is right.
+  const blamesSnippet = (message) => message.text().includes('data-site');
+  const logged = [];
+  bob.page.on('console', (message) => logged.push(message));
+  await opens(site.embed);
+  await isKeptOut('Only members');
+  assert.deepEqual(logged.filter(blamesSnippet).map((message) => message.text()), []);
+
+  // Only the author of the page can correct a forum that is outside its site, so the console tells them.
+  const explained = bob.page.waitForEvent('console', blamesSnippet);
+  await Promise.all([explained, opens(site.embed.replace(/data-forum="[^"]+"/, 'data-forum="elsewhere"'))]);
+  await isKeptOut('This chat is closed.');
+
   await act(site.id, { remove_site: {} });
   for (const line of [site.embed.replace(/ data-site="\w+"/, ''), site.embed.replaceAll(site.id, '0123456789abcdef')]) {
     await opens(line);

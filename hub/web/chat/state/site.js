@@ -39,6 +39,10 @@ const REFRESH_MS = 15_000;
 const JITTER_MS = 1000;
 const PASS_AGAIN_MS = 2000;
 
+/** This is for the author of the page, and so it is not translated. */
+const OUTSIDE_STATED_SITE = 'This chat is closed: its forum is outside the site in data-site, or the server has no such site. '
+  + 'Copy the embed snippet from /sites again.';
+
 /** @type {Status} */
 const NO_SITE = { site: '', role: 'visitor', staff: [], pinned_message_id: 0, refusal: '', until_s: 0, blocked: [], held: 0, signed_in: false, slow_mode_s: 0, inbox: 0 };
 
@@ -142,7 +146,11 @@ export const site = {
     }
     if (status && number === requests) {
       site.status = { ...NO_SITE, ...status };
-      site.status.refusal ||= page.statedSite && status.site !== page.statedSite ? 'CLOSED' : '';
+      // A members-only site does not tell its id to a stranger.
+      if (page.statedSite && status.site !== page.statedSite && status.refusal !== 'MEMBERS_ONLY') {
+        site.status.refusal ||= 'CLOSED';
+        console.warn(OUTSIDE_STATED_SITE);
+      }
       if (status.signed_in && status.desk) {
         signedOnAs = session();
       } else if (signedOnAs && signedOnAs === session()) {
