@@ -39,8 +39,9 @@ async fn keep_budget(
         if let Some(used) = measure() {
             own = own.next(used, budget_bytes);
         }
+        let has_fallen = own < logged.level;
         if logged.update(own, Instant::now()) {
-            log_pressure(own, budget_bytes >> 20);
+            log_pressure(own, has_fallen, budget_bytes >> 20);
         }
 
         let is_other_short = mesh.presence.hub_problems.current().iter().any(|report| report.slows_writes);
@@ -73,9 +74,13 @@ impl LoggedPressure {
     }
 }
 
-fn log_pressure(level: Pressure, budget_mib: u64) {
+fn log_pressure(level: Pressure, has_fallen: bool, budget_mib: u64) {
     match level {
         Pressure::None => tracing::info!(budget_mib, "this hub has enough memory again"),
+        Pressure::ShrinkCaches if has_fallen => tracing::info!(
+            budget_mib,
+            "this hub is no longer short of memory, but still keeps a smaller message cache"
+        ),
         Pressure::ShrinkCaches => {
             tracing::info!(
                 budget_mib,
