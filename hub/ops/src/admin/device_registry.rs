@@ -16,7 +16,7 @@ use loop_proto::{
 };
 use loop_raft_store::machine::{
     HubState,
-    sites::{Entry, Key, Kind, Value},
+    sites::{Entry, Key, Kind, Sites, Value},
 };
 use parking_lot::Mutex;
 use sha2::{Digest, Sha256};
@@ -69,8 +69,7 @@ pub(super) fn change(store: Option<Entry>, remove: Option<&Entry>) -> Body {
 /// The log, as the directories of devices use it.
 pub struct DeviceRegistry {
     log: AgreedLog,
-    /// The newest roster, and the entries that it was made of.
-    cache: Mutex<(Arc<Roster>, Vec<Arc<Entry>>)>,
+    cache: Mutex<RosterCache>,
 }
 
 impl DeviceRegistry {
@@ -169,19 +168,8 @@ impl DeviceRegistry {
 impl Registry for DeviceRegistry {
     fn roster(&self) -> Arc<Roster> {
         let mut cache = self.cache.lock();
-        let changed = self.log.read(|state| {
-            let entries = || {
-                [Kind::Device, Kind::Paper]
-                    .into_iter()
-                    .flat_map(|kind| state.sites().of_kind(Scope::GROUP, kind))
-            };
-            let is_same = entries().map(Arc::as_ptr).eq(cache.1.iter().map(Arc::as_ptr));
-            (!is_same).then(|| entries().cloned().collect::<Vec<_>>())
-        });
-        if let Some(entries) = changed {
-            *cache = (Arc::new(roster(&entries)), entries);
-        }
-        cache.0.clone()
+        cache.update(self.log.read(|state| state.sites().clone()));
+        cache.roster.clone()
     }
 
     fn has_circle(&self) -> bool {
@@ -195,6 +183,34 @@ impl Registry for DeviceRegistry {
 
     fn recall_bans(&self, bans: Vec<ProvenBan>) -> BoxFuture<'_, Result<(), &'static str>> {
         Box::pin(self.recall(bans))
+    }
+}
+
+/// The newest roster. It is asked for after every write, so it is built again only when one of its entries has changed.
+#[derive(Default)]
+struct RosterCache {
+    roster: Arc<Roster>,
+    /// The table at the last update. Keeping it makes writes copy parts of the table, so a server without a roster keeps none.
+    seen: Option<Sites>,
+}
+
+impl RosterCache {
+    const KINDS: [Kind; 2] = [Kind::Device, Kind::Paper];
+
+    /// Brings the roster up to date, and returns how many entries it has looked at.
+    fn update(&mut self, sites: Sites) -> usize {
+        let mut examined = 0;
+        let entries = || Self::KINDS.into_iter().flat_map(|kind| sites.of_kind(Scope::GROUP, kind));
+        let has_entries = entries().next().is_some();
+        let has_changed = self.seen.as_ref().map_or(has_entries, |seen| {
+            sites.changed_since(seen).inspect(|_| examined += 1).any(|key| Self::KINDS.contains(&key.kind))
+        });
+
+        if has_changed {
+            self.roster = Arc::new(roster(entries().inspect(|_| examined += 1)));
+        }
+        self.seen = has_entries.then_some(sites);
+        examined
     }
 }
 
@@ -222,7 +238,63 @@ pub(super) fn roster<'a>(entries: impl IntoIterator<Item = &'a Arc<Entry>>) -> R
 
 #[cfg(test)]
 mod tests {
+    use loop_raft_store::machine::{apply_command, bounds::Bounds, level};
+
     use super::*;
+
+    /// Returns a function that applies a command to a new state, and returns its table of sites.
+    fn new_table() -> impl FnMut(Body) -> Sites {
+        let mut state = HubState::new(Bounds::default());
+        let mut commands = 0_u128;
+        let mut apply = move |body| {
+            commands += 1;
+            let request_id = commands.to_be_bytes().to_vec().into();
+            apply_command(&mut state, v1::Command { request_id, at_ms: 1, body: Some(body) });
+            state.sites().clone()
+        };
+        apply(Body::RaiseLevel(v1::RaiseLevel { level: level::KNOWN }));
+        apply
+    }
+
+    fn device(number: u32, is_banned: bool) -> Entry {
+        let key = number.to_be_bytes().repeat(8);
+        let record = v1::DeviceRecord { key: key.clone().into(), is_banned, ..Default::default() };
+        Entry::new(Scope::GROUP, entry_id(key), Value::Device(Box::new(record)))
+    }
+
+    #[test]
+    fn a_write_that_concerns_no_device_costs_the_same_in_a_large_circle() {
+        for devices in [10, 100] {
+            let mut apply = new_table();
+            let mut cache = RosterCache::default();
+            for number in 0..devices {
+                cache.update(apply(change(Some(device(number, false)), None)));
+            }
+            let before = cache.roster.clone();
+            assert_eq!(before.devices.len(), devices as usize);
+
+            let unrelated =
+                Entry::of(Scope::GROUP, Value::Erasure(v1::UserErasure { user_id: 7, ..Default::default() }));
+            assert_eq!(cache.update(apply(change(Some(unrelated), None))), 1);
+            assert!(Arc::ptr_eq(&before, &cache.roster));
+        }
+    }
+
+    #[test]
+    fn the_roster_follows_the_first_device_until_its_removal() {
+        let mut apply = new_table();
+        let mut cache = RosterCache::default();
+        for (case, command, expected) in [
+            ("it joins", change(Some(device(1, false)), None), vec![false]),
+            ("it is banned", change(Some(device(1, true)), None), vec![true]),
+            ("it is removed", change(None, Some(&device(1, true))), vec![]),
+        ] {
+            cache.update(apply(command));
+            let bans: Vec<bool> = cache.roster.devices.values().map(|standing| standing.is_banned).collect();
+            assert_eq!(bans, expected, "{case}");
+        }
+        assert!(cache.seen.is_none());
+    }
 
     #[test]
     fn only_a_ban_that_the_hubs_have_made_and_not_lifted_comes_back() {
