@@ -29,6 +29,7 @@ BROWSERS_PATHS = [
     *["/socket.io/?EIO=4&transport=polling", "/socket.io/?EIO=3&transport=polling", "/assist/client.js", "/devices"],
     *["/sites", "/embed.d.ts", "/front/popup.js", "/front/popup.css", "/chat-privacy"],
     *["/join", "/devices?invitation", "/assist/embed.js", "/assist/savings?{}", "/sites-worker.js", "/sites.webmanifest"],
+    "/assist/patience.js",
 ]
 # In this order, each with the fields of its body. ID stands for the visitor's message.
 API: dict[str, dict[str, object]] = {
@@ -56,9 +57,12 @@ SITE_ACTIONS: dict[str, dict[str, object]] = {
     "set_reply_to": {"email": ""},
     "show_push": {"prepare": True},
 }
-OPERATORS_PATHS = ["/", "/healthz", "/readyz", "/api/summary", "/api/forums", "/api/plan", "/api/titles"]
+OPERATORS_PATHS = [
+    *["/", "/healthz", "/readyz", "/api/summary", "/api/forums", "/api/plan", "/api/titles"],
+    *["/login", "/api/history", "/api/invitations"],
+]
 
-# A device can be banned, and a paper delisted, before any hub has seen it.
+# A device can be banned, and a paper delisted, before any hub has seen it. These digits also serve as a key of messages.
 UNKNOWN_ID = "ab" * 32
 
 # In this order: later commands use what earlier ones have changed.
@@ -74,6 +78,7 @@ HUBCTL = [
     *["invite --archive-only", "archive on", "archive wait", "archive status", "archive discard --yes", "archive off --yes"],
     *["device invite Ann", f"device ban {UNKNOWN_ID}", "device list", f"device unban {UNKNOWN_ID}", "device cancel 00000000"],
     *[f"device delist {UNKNOWN_ID}", "device papers", f"device relist {UNKNOWN_ID}"],
+    *["dashboard", "archive reclaim p1"],
 ]
 # Releases contradict one another here, so scripts name theirs with --compat.
 NEED_COMPAT = {"e4db57e", "6f0cca18"}
@@ -176,6 +181,11 @@ def probes(programs: Path, work: Path, hubctl_port: str, compat: list[str]) -> I
     def api(line: str) -> Answer:
         return of_response(caller.api(line.replace("ID", str(message)), **API[line]))
 
+    def post_as_new_guest() -> Answer:
+        """Only the first post of a session gets a warning, so each attempt needs another session."""
+        guest = Visitor(system.hub(), caller.api("POST sessions").json()["session"])
+        return of_response(guest.api("POST messages", forum=FORUM, text="I am new here"))
+
     def hubctl(*words: str) -> Answer:
         return of_command(system.hubctl("--json", *words, port=hubctl_port))
 
@@ -190,6 +200,7 @@ def probes(programs: Path, work: Path, hubctl_port: str, compat: list[str]) -> I
         message = caller.post(FORUM, "hello too")
         for line in API:
             yield f"JSON API: {line}", partial(api, line)
+        yield "JSON API: POST messages, as a new guest", post_as_new_guest
         operator = {"authorization": f"Bearer {system.admin_token()}", "accept": "application/json"}
         for hub in system.addresses("ops")[:1]:
             for path in OPERATORS_PATHS:
@@ -204,6 +215,9 @@ def probes(programs: Path, work: Path, hubctl_port: str, compat: list[str]) -> I
         yield "hubctl forum add f178 --to …", lambda: hubctl("forum", "add", "f178", "--to", spare_peer(system))
         for words in HUBCTL:
             yield f"hubctl {words}", partial(hubctl, *words.split())
+        key_file = work / "message.key"
+        key_file.write_text(f"{UNKNOWN_ID}\n")
+        yield "hubctl decrypt message.key", partial(hubctl, "decrypt", str(key_file))
         yield from site_probes(system.hub())
         leave = ["--data-dir", str(system.data / "peer-3"), "leave", "--no-wait"]
         yield "loop-peer leave --no-wait", partial(command, "loop-peer", *leave)

@@ -91,6 +91,11 @@ class Community:
             require(hub.poll() is None, f"the hub has ended:\n{self.log('server')}")
             yield
 
+    def recover(self, *flags: str | Path) -> int:
+        """Runs `loop-hub recover`, and returns its exit code. Its output is in the log `recovery`."""
+        with self.process("recovery", *self.server_command(), "recover", *flags) as recovery:
+            return recovery.wait(DEADLINE_S)
+
     def peer(self, name: str, *flags: str) -> AbstractContextManager[object]:
         return self.process(name, self.programs / "loop-peer", "--data-dir", name, "--name", name, *flags)
 

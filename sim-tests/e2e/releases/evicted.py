@@ -40,11 +40,15 @@ def require_only_at_volunteers(community: Community) -> None:
     require(found == set(VOLUNTEERS), f"the evicted forum is at {sorted(found)}")
 
 
-def check(community: Community, recorded: list[dict[str, Any]]) -> None:
-    author = Visitor(community.url(), AUTHOR)
-    found = author.read(FORUM)
+def check_messages(community: Community, recorded: list[dict[str, Any]]) -> None:
+    found = Visitor(community.url(), AUTHOR).read(FORUM)
     require(includes(found, recorded), f"the evicted forum's {len(found)} messages differ from the {len(recorded)} recorded")
 
+
+def check(community: Community, recorded: list[dict[str, Any]]) -> None:
+    check_messages(community, recorded)
+
+    author = Visitor(community.url(), AUTHOR)
     written = author.post(FORUM, "still here")
     newest = author.read(FORUM)[0]
     require(int(newest["id"]) == written, "the evicted forum does not show a new message")

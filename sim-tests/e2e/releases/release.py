@@ -15,6 +15,7 @@ import answers
 import archived
 import clients
 import device
+import message_key
 import options
 import standalone
 import stored
@@ -32,6 +33,7 @@ CHECKS: dict[str, tuple[Callable[[Path, Path, Path], None], str | None]] = {
     "standalone": (standalone.check, "standalone.tar.xz"),
     "community": (archived.check_stored, archived.RECORD),
     "archive": (archived.check_recovered, archived.RECORD),
+    "message-key": (message_key.check, archived.BACKUP),
     "options": (lambda programs, release, _: options.check(programs, release), None),
     "answers": (answers.check, None),
     "clients": (clients.check, "clients.tar.xz"),

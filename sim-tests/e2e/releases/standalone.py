@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from moderated import act, log_in, sign_on
-from system import eventually, free_ports, includes, pack, require, run, succeed, unpack
+from system import ENCRYPTION_LEVEL, eventually, free_ports, has_level, includes, pack, require, run, succeed, unpack
 from visitor import Visitor, fetch
 
 GUESTS = {"Ann": "ann0000000000000000000000a", "Bob": "bob0000000000000000000000b"}
@@ -28,9 +28,9 @@ class Server:
     ops: str
     sink: str
 
-    def hubctl(self, *words: str | Path) -> None:
+    def hubctl(self, *words: str | Path) -> str:
         token = (self.data / "admin-token").read_text().strip()
-        succeed(run([self.programs / "hubctl", "--hub", self.ops, *words], {"LOOP_HUBCTL_ADMIN_TOKEN": token}))
+        return succeed(run([self.programs / "hubctl", "--hub", self.ops, *words], {"LOOP_HUBCTL_ADMIN_TOKEN": token}))
 
     def mailed(self, pattern: str) -> str:
         """The first match in the mails to the guest."""
@@ -92,7 +92,9 @@ def record(programs: Path, work: Path, out: Path) -> None:
             Visitor(server.url, f"wri{number // 10:023}").post("archive", f"tea {number}" if number else "Darjeeling")
 
         names = {"desk": desk, "club": club["id"], "owner": owner.session, "member": member.session, "bot": bot}
-        (folder / "contents.json").write_text(json.dumps({"names": names, "seen": describe(server, names)}))
+        level = json.loads(eventually(lambda: server.hubctl("--json", "status")))["feature_level"]
+        contents = {"names": names, "seen": describe(server, names), "feature_level": level}
+        (folder / "contents.json").write_text(json.dumps(contents))
         server.hubctl("backup", folder / "backup")
     (folder / "data.log").unlink()
     pack(folder, out / "standalone.tar.xz")
@@ -139,9 +141,10 @@ def check(programs: Path, release: Path, work: Path) -> None:
     correct_numbers([person for site in recorded["seen"]["sites"] for person in site["staff"]], "user_id")
     with serve(programs, folder / "data") as server:
         check_whole(server, recorded)
-        # The club's forum is confined, so it needs no encryption, and is read only for its subscribers.
-        log = server.data.with_suffix(".log")
-        eventually(lambda: require("has got its list of subscribers" in log.read_text(), "the club's forum gets no list"))
+        if not has_level(recorded, ENCRYPTION_LEVEL):
+            # The club's forum is confined, so it needs no encryption, and is read only for its subscribers.
+            log = server.data.with_suffix(".log")
+            eventually(lambda: require("has got its list of subscribers" in log.read_text(), "the club's forum gets no list"))
     with serve(programs, folder / "restored") as server:
         server.hubctl("restore", folder / "backup")
         check_whole(server, recorded)

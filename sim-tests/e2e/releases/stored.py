@@ -7,7 +7,20 @@ from pathlib import Path
 from typing import Any
 
 import moderated
-from system import System, eventually, includes, move_to_free_ports, pack, require, run, succeed, unpack
+from system import (
+    ENCRYPTION_LEVEL,
+    System,
+    eventually,
+    files_with,
+    has_level,
+    includes,
+    move_to_free_ports,
+    pack,
+    require,
+    run,
+    succeed,
+    unpack,
+)
 from visitor import Visitor, fetch
 
 ENGINES = ["sled", "segment"]
@@ -122,7 +135,12 @@ def describe(system: System) -> dict[str, Any]:
     show = ["--json", "forum", "show", "--name"]
     forums = {forum: json.loads(succeed(system.hubctl(*show, forum)))["forum"] for forum in FORUMS}
     peers = json.loads(succeed(system.hubctl("--json", "peers")))["peers"]
-    return {"messages": messages, "forums": forums, "peers": {peer["name"]: [peer["peer"], peer["state"]] for peer in peers}}
+    return {
+        "messages": messages,
+        "forums": forums,
+        "peers": {peer["name"]: [peer["peer"], peer["state"]] for peer in peers},
+        "feature_level": json.loads(system.hubctl("--json", "status").stdout)["feature_level"],
+    }
 
 
 def open_stored(release: Path, engine: str, work: Path) -> tuple[Path, dict[str, Any]]:
@@ -136,14 +154,15 @@ def check_data(programs: Path, release: Path, work: Path) -> None:
     for engine in ENGINES:
         data, recorded = open_stored(release, engine, work)
         # The peers of the killed system are behind, and get their private messages only after the upgrade.
-        require(engine == "segment" or peer_files_with(data, PRIVATE), "the record has no private message in plaintext")
+        stored_form = ENCRYPTED if has_level(recorded, ENCRYPTION_LEVEL) else PRIVATE
+        require(engine == "segment" or peer_files_with(data, stored_form), f"the record's peers have no {stored_form!r}")
         with System(programs, data) as system:
             await_encryption(system)
             check_whole(system, recorded)
 
 
 def peer_files_with(data: Path, text: str) -> list[Path]:
-    return [path for path in data.glob("peer-*/**/*") if path.is_file() and text.encode() in path.read_bytes()]
+    return [path for peer in data.glob("peer-*/") for path in files_with(peer, text)]
 
 
 def await_encryption(system: System) -> None:

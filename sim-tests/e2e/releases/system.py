@@ -7,12 +7,16 @@ import subprocess
 import time
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
-from typing import Self, TypeVar
+from typing import Any, Self, TypeVar
 
 T = TypeVar("T")
 
 # Only a check that fails waits so long.
 DEADLINE_S = 120
+
+# From this feature level on, which release 0.4.0 has brought, hubs encrypt private messages, keep their own lists of
+# subscribers, and give an archive-only peer what volunteers hold.
+ENCRYPTION_LEVEL = 30
 
 
 class Mismatch(Exception):
@@ -31,6 +35,11 @@ def includes(found: object, recorded: object) -> bool:
     if isinstance(found, list) and isinstance(recorded, list):
         return len(found) == len(recorded) and all(map(includes, found, recorded))
     return found == recorded
+
+
+def has_level(recorded: Mapping[str, Any], level: int) -> bool:
+    """Whether data was recorded at this feature level or a later one. Records before 0.4.0 do not note theirs."""
+    return bool(recorded.get("feature_level", 0) >= level)
 
 
 def eventually(attempt: Callable[[], T]) -> T:
@@ -79,6 +88,10 @@ def unpack(archive: Path, folder: Path) -> Path:
     folder.mkdir()
     succeed(run(["tar", "--extract", "--no-same-owner", "--file", archive, "--directory", folder]))
     return folder
+
+
+def files_with(folder: Path, text: str) -> list[Path]:
+    return [path for path in folder.rglob("*") if path.is_file() and text.encode() in path.read_bytes()]
 
 
 def move_to_free_ports(data: Path) -> None:

@@ -16,6 +16,8 @@ mod eed0c6ca;
 mod v0_2_0;
 #[path = "../releases/f28bdbd1/program.rs"]
 mod v0_3_0;
+#[path = "../releases/a8f2a8ef/program.rs"]
+mod v0_4_0;
 
 fn run(script: &str, arguments: &[&str]) {
     let programs = binary("loop-hub").with_file_name("");
@@ -53,8 +55,13 @@ fn newest_release_community_opens_whole_and_is_recovered_from_its_archive() {
 }
 
 #[test]
+fn newest_release_backup_brings_back_private_messages_and_their_key() {
+    check("newest", &["message-key"]);
+}
+
+#[test]
 fn stored_data_of_older_releases_opens_whole() {
-    check("older", &["data", "backup", "device", "standalone", "community", "archive"]);
+    check("older", &["data", "backup", "device", "standalone", "community", "archive", "message-key"]);
 }
 
 #[test]
@@ -111,6 +118,7 @@ async fn rust_program_of_a_release_still_works() {
     eed0c6ca::main(tempfile::tempdir().unwrap().path()).await.unwrap();
     v0_2_0::main(tempfile::tempdir().unwrap().path()).await.unwrap();
     v0_3_0::main(tempfile::tempdir().unwrap().path()).await.unwrap();
+    v0_4_0::main(tempfile::tempdir().unwrap().path()).await.unwrap();
 }
 
 #[test]
