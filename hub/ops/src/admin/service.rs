@@ -1,6 +1,6 @@
 //! The gRPC service operators call: each question to the file that answers it.
 
-use futures::join;
+use futures::{future::BoxFuture, join};
 use loop_hub_fleet::transfer::CopyStream;
 use loop_proto::v1::{
     self,
@@ -25,14 +25,26 @@ pub struct AdminGrpc {
 type Answer<T> = Result<Response<T>, Status>;
 
 /// Implements the service: a method for each row of the table, and the methods in braces as they are.
+///
+/// Each row's future is made in an inner function without lifetime bounds. Under the bounds of `async_trait`, the compiler caches no
+/// proof that a future is `Send`, and would go through all types of the hub's state again for each method.
 macro_rules! dispatch {
     (|$cx:ident, $call:ident| $($method:ident($asked:ident) -> $reply:ident = $answer:expr;)* { $($others:tt)* }) => {
         #[tonic::async_trait]
         impl AdminService for AdminGrpc {
-            $(async fn $method(&self, request: Request<v1::$asked>) -> Answer<v1::$reply> {
+            $(fn $method<'life0, 'async_trait>(
+                &'life0 self,
+                request: Request<v1::$asked>,
+            ) -> BoxFuture<'async_trait, Answer<v1::$reply>>
+            where
+                'life0: 'async_trait,
+                Self: 'async_trait,
+            {
                 #[allow(unused_variables, reason = "some requests are empty")]
-                let ($cx, $call) = (&self.cx, request);
-                Ok(Response::new($answer))
+                fn answer($cx: &AdminContext, $call: Request<v1::$asked>) -> BoxFuture<'_, Answer<v1::$reply>> {
+                    Box::pin(async move { Ok(Response::new($answer)) })
+                }
+                answer(&self.cx, request)
             })*
             $($others)*
         }
@@ -123,34 +135,12 @@ dispatch! { |cx, call|
     show_projection(ShowProjectionRequest) -> ShowProjectionReply = projection::show(cx);
     rebuild_projection(RebuildProjectionRequest) -> RebuildProjectionReply = projection::rebuild(cx).await?;
     verify_projection(VerifyProjectionRequest) -> VerifyProjectionReply = projection::verify(cx).await?;
+    list_forums(ListForumsRequest) -> ListForumsReply = list_forums(cx, call.into_inner()).await;
+    show_forum(ShowForumRequest) -> ForumInfo = show_forum(cx, &call).await?;
+    list_titles(ListTitlesRequest) -> ListTitlesReply =
+        v1::ListTitlesReply { titles: lists::titles(cx, call.into_inner().forum_ids).await };
 {
     type CopyForumStream = CopyStream;
-
-    async fn list_forums(&self, request: Request<v1::ListForumsRequest>) -> Answer<v1::ListForumsReply> {
-        let cx = for_page(&self.cx, request.get_ref().after == 0).await;
-        let mut reply = lists::forums(cx, *request.get_ref()).await;
-        if request.get_ref().for_backup {
-            // A forum that has just been closed must not look like one without a password.
-            reply.forums.retain_mut(|forum| {
-                forum.people = people::with_password(&self.cx, forum.forum_id);
-                forum.people.is_some()
-            });
-        }
-        Ok(Response::new(reply))
-    }
-
-    async fn show_forum(&self, request: Request<v1::ShowForumRequest>) -> Answer<v1::ForumInfo> {
-        let mut info = lists::forum(caught_up(&self.cx).await, request.get_ref().clone())?;
-        let (id, with_people) = (info.forum_id, request.get_ref().people);
-        let people = async { if with_people { people::of_forum(&self.cx, id).await } else { None } };
-        (info.blocked, info.people) = join!(plan::blocked(&self.cx, &request, id), people);
-        Ok(Response::new(info))
-    }
-
-    async fn list_titles(&self, request: Request<v1::ListTitlesRequest>) -> Answer<v1::ListTitlesReply> {
-        let titles = lists::titles(&self.cx, request.into_inner().forum_ids).await;
-        Ok(Response::new(v1::ListTitlesReply { titles }))
-    }
 
     async fn copy_forum(&self, request: Request<v1::CopyForumRequest>) -> Answer<CopyStream> {
         copies::copy(&self.cx, request).await
@@ -163,6 +153,29 @@ dispatch! { |cx, call|
         content::upload(&self.cx, request.into_inner()).await.map(Response::new)
     }
 }}
+
+async fn list_forums(cx: &AdminContext, request: v1::ListForumsRequest) -> v1::ListForumsReply {
+    let mut reply = lists::forums(for_page(cx, request.after == 0).await, request).await;
+    if request.for_backup {
+        // A forum that has just been closed must not look like one without a password.
+        reply.forums.retain_mut(|forum| {
+            forum.people = people::with_password(cx, forum.forum_id);
+            forum.people.is_some()
+        });
+    }
+    reply
+}
+
+async fn show_forum(
+    cx: &AdminContext,
+    request: &Request<v1::ShowForumRequest>,
+) -> Result<v1::ForumInfo, Status> {
+    let mut info = lists::forum(caught_up(cx).await, request.get_ref().clone())?;
+    let (id, with_people) = (info.forum_id, request.get_ref().people);
+    let people = async { if with_people { people::of_forum(cx, id).await } else { None } };
+    (info.blocked, info.people) = join!(plan::blocked(cx, request, id), people);
+    Ok(info)
+}
 
 /// Only the first page of a list catches up: a backup has hundreds of pages, and each would cost a round trip between hubs.
 async fn for_page(cx: &AdminContext, is_first: bool) -> &AdminContext {
