@@ -131,6 +131,7 @@ fn one(args: &Args, scenario: &scenario::Scenario, seed: u64, broken: Option<Bug
     if args.json {
         println!("{}", serde_json::to_string(&outcome)?);
     } else {
+        outcome.narration.iter().for_each(|line| println!("{line}"));
         if !args.trace {
             outcome.newest.iter().for_each(|line| println!("{line}"));
         }

@@ -138,6 +138,8 @@ pub struct World {
     monitor: Option<Monitor>,
     /// How often each thing happened that a set of runs must have seen.
     pub coverage: BTreeMap<String, u64>,
+    /// The sentences with which a scenario has told a reader what happened.
+    narration: Vec<String>,
     /// When to look at the peers' databases next.
     look_at: Duration,
     /// The story has an operator give up the complete copies, so those that serve need not hold all that the log has.
@@ -209,6 +211,7 @@ impl World {
             desk: Desk::new(),
             monitor: None,
             coverage: BTreeMap::new(),
+            narration: Vec::new(),
             look_at: Duration::ZERO,
             expects_gaps: false,
             is_undrafted: false,

@@ -54,6 +54,8 @@ pub struct Outcome {
     pub failures: BTreeMap<String, u64>,
     /// The end of the story, if it failed.
     pub newest: Vec<String>,
+    /// What happened, in sentences for a reader. Only the scenario `narrated` has any.
+    pub narration: Vec<String>,
 }
 
 impl Outcome {
@@ -119,6 +121,7 @@ fn tell(scenario: &Scenario, mut outcome: Outcome, prints: bool) -> Outcome {
     outcome.records = world.ledger.newest();
     outcome.failures = world.oracle.failures();
     outcome.coverage = world.covered();
+    outcome.narration = std::mem::take(&mut world.narration);
     if outcome.failure.is_some() {
         outcome.newest = world.trace.newest();
         // What panicked may be half taken apart: it must not panic again on its way out. Its files go nevertheless; what

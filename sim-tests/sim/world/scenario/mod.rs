@@ -17,6 +17,7 @@ mod links;
 mod lost_hubs;
 mod mixed;
 mod moves;
+mod narrated;
 mod outdated;
 mod peers;
 mod phased;
@@ -341,6 +342,8 @@ pub const SCENARIOS: &[Scenario] = &[
         private::upgrade,
     )
     .in_a(private::shape),
+    Scenario::new("narrated", "one failover and one migration, told in sentences", narrated::narrated)
+        .in_a(narrated::shape),
 ];
 
 /// The story of this name.

@@ -36,7 +36,7 @@ pub(super) fn migration(world: &mut World) -> Result<(), Failure> {
 
 /// A step of a move, as the log shows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Step {
+pub(super) enum Step {
     Invited,
     Seeding,
     CatchingUp,
@@ -70,19 +70,19 @@ pub fn move_steps() -> Vec<String> {
 
 /// A forum on its way from one peer to another.
 #[derive(Clone, Copy, Debug)]
-struct Move {
-    forum: u32,
-    from: u32,
-    to: u32,
+pub(super) struct Move {
+    pub forum: u32,
+    pub from: u32,
+    pub to: u32,
     /// Who gives the copy, once that is known.
-    source: u32,
+    pub source: u32,
     /// The newest record that was looked at.
     seen: u64,
 }
 
 impl Move {
     /// Some move; of the primary if `of_primary`.
-    fn any(world: &mut World, of_primary: bool) -> Option<Self> {
+    pub fn any(world: &mut World, of_primary: bool) -> Option<Self> {
         let assignments: Vec<(u32, Assignment)> = world.ledger.assignments().into_iter().collect();
         let (forum, held) = assignments.choose(&mut world.rng).cloned()?;
         let from = match of_primary {
@@ -98,7 +98,7 @@ impl Move {
     }
 
     /// Lets time pass until the log shows `step`. False: it did not in time.
-    fn reaches(&mut self, world: &mut World, step: Step, within: Duration) -> Result<bool, Failure> {
+    pub fn reaches(&mut self, world: &mut World, step: Step, within: Duration) -> Result<bool, Failure> {
         let until = world.elapsed() + within;
         while world.elapsed() < until {
             world.run_for(Duration::from_millis(1))?;
@@ -177,7 +177,7 @@ fn falls(world: &mut World, moving: &Move, victim: Victim) -> bool {
 }
 
 /// Everybody is there and no forum is on its way.
-fn at_rest(world: &mut World) -> Result<(), Failure> {
+pub(super) fn at_rest(world: &mut World) -> Result<(), Failure> {
     world.run_until("at rest", secs(90), |world| {
         let moves = world.ledger.assignments();
         let moves = moves.iter().find(|(_, held)| !held.joining.is_empty() || !held.draining.is_empty());
