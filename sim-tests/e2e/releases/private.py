@@ -155,7 +155,7 @@ def check_volunteer(peer: Path, recorded: Recorded, messages: list[Message]) -> 
         found = eventually(partial(stored_envelope, peer, was["message"]["id"]))
         require(found == was["envelope"], f"{peer.name} stores {message.text!r} as {found}, and not as {was['envelope']}")
 
-    require(eventually(partial(files_with, peer, evicted.FILLER[:100])), f"no file of {peer.name} has the public text")
+    eventually(lambda: require(files_with(peer, evicted.FILLER[:100]), f"no file of {peer.name} has the public text"))
     readable = eventually(partial(files_with, peer, SECRET))
     require(not readable, f"private text is in {readable}")
 
