@@ -1,14 +1,16 @@
-# Everything a contributor does. `make help` lists it.
+# Everything a contributor does. `make help` lists the targets above the first heading (###), and `make help-all` all of them.
 
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help run build build-servers quick test test-long lint verify fix screenshot performance bench against corpus sim churn anonymous alerts damage drill backup-speed images upgrade api loss private release months seeds breakages simulations stories browsers homes storm storm-million dist dist-test vm vm-twice vm-test clean
+.PHONY: help help-all run build build-servers build-sim build-short quick test test-long lint verify fix screenshot performance bench against corpus sim-story sim churn anonymous alerts damage drill backup-speed images upgrade api loss private release months seeds breakages simulations stories browsers homes storm storm-million dist dist-test vm vm-twice vm-test clean
 
 # For `make run`: more flags for loop-local, for example  make run ARGS="--http-port 8090 --data-dir /tmp/loop"
 ARGS ?=
 # `make run DEMO=no` starts the system without the tour and its samples.
 DEMO ?= yes
+# `make run PROJECTION=yes` also starts a MariaDB, into which the hubs write their SQL projection.
+PROJECTION ?= no
 
 # For `make bench`: rounds in which our system and what it is compared with take turns.
 ROUNDS ?= 3
@@ -59,31 +61,37 @@ export PATH := $(PATH):$(or $(CARGO_HOME),$(HOME)/.cargo)/bin
 # Debian is installed into a folder, and QEMU may get one: that needs root, the rest does not.
 AS_ROOT := $(if $(filter 0,$(shell id -u)),,sudo --preserve-env=MIRROR,SECURITY_MIRROR,SOURCE_DATE_EPOCH,SUITE)
 
-help: ## Show this list
-	@sed -nE 's/^### (.*)/\n\1/p; s/^([a-z-]+):.*## (.*)/  make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 22
+# Is not empty if an option such as DEMO is switched on.
+is_on = $(filter-out no off 0 false,$(1))
 
-run: build-servers ## Build, and start 3 hubs, 4 peers and a tour, with their data in ./data; DEMO=no omits tour and samples
-	@exec $(TARGET)/debug/loop-local $(if $(filter-out no 0 false,$(DEMO)),--demo) $(if $(findstring --peers,$(ARGS)),,--peers 4) $(ARGS)
+SERVERS := $(addprefix --bin ,loop-hub hubctl loop-local loop-migrate loop-peer)
 
-build-servers:
-	@scripts/install-tools.sh build
-	@cargo build --locked --bins $(addprefix --package loop-,hub hubctl local migrate peer)
+# The short suite runs no test and no program of these packages.
+SHORT := --exclude loop-benches --exclude loop-test-tools
 
-build:
-	@scripts/install-tools.sh build
-	@cargo build --locked --bins
+LIST_TARGETS := s/^\#\#\# (.*)/\n\1/p; s/^([a-z-]+):.*\#\# (.*)/  make \1\t\2/p
+
+help:
+	@sed -nE '/^###/q; $(LIST_TARGETS)' $(MAKEFILE_LIST) | expand -t 22
+
+run: build-servers ## Build, and start 3 hubs, 4 peers and a tour, with their data in ./data; also DEMO=no, PROJECTION=yes
+	@exec $(TARGET)/debug/loop-local $(if $(call is_on,$(DEMO)),--demo) $(if $(call is_on,$(PROJECTION)),--projection) \
+	    $(if $(findstring --peers,$(ARGS)),,--peers 4) $(ARGS)
+
+sim-story: build-sim ## Simulate one failover and one migration, and tell what happens; SEED=2 for another run
+	@$(TARGET)/debug/sim --scenario narrated --seed $(or $(SEED),1)
 
 quick: ## Lint and test what has changed; also STORY=name, SCENARIO=name SEED=1, SINCE=commit
 	@scripts/install-tools.sh test
 	@scripts/quick $(addprefix --since=,$(SINCE)) $(addprefix --story=,$(STORY)) $(addprefix --seed=,$(SEED)) \
 	    $(if $(filter file,$(origin SCENARIO)),,--scenario=$(SCENARIO))
 
-test: ## Run the short suite: all tests of single crates, and one of each main promise. Installs what it needs
+test: ## Run the short suite: the tests of the product's crates, and one of each main promise. Installs what it needs
 	@scripts/install-tools.sh build; \
 	scripts/install-tools.sh short & tools=$$!; \
-	cargo build-tests; \
+	cargo build-tests $(SHORT); \
 	wait $$tools; \
-	NEXTEST_PROFILE=short scripts/nextest --workspace; \
+	NEXTEST_PROFILE=short scripts/nextest --workspace $(SHORT); \
 	echo "make test took $$SECONDS s; \`make test-long\` runs the other tests"
 
 # It selects exactly the tests that the short suite's filter does not, so no test is left out of both.
@@ -99,7 +107,7 @@ lint: ## Run linters and type checkers on the files that release 6f0cca18 did no
 	@scripts/install-tools.sh test
 	@scripts/lint
 
-verify: ## Run all that CI runs, and check formatting, clippy, licences and documentation. Changes no files
+verify: api ## Run all that CI runs, and check the Rust interface, formatting, clippy, licences and documentation
 	@scripts/install-tools.sh verify
 	cargo fmt --all --check
 	cargo clippy --locked --workspace --lib --bins -- -D warnings
@@ -113,7 +121,31 @@ verify: ## Run all that CI runs, and check formatting, clippy, licences and docu
 fix: ## Format, apply clippy's fixes, and regenerate the pages of options and promises
 	cargo clippy --workspace --all-targets --features loop-benches/criterion --fix --allow-dirty --allow-staged
 	cargo fmt --all
-	UPDATE_EXPECT=1 cargo test --quiet --workspace --test lint pages_of
+	UPDATE_EXPECT=1 cargo test --quiet --workspace --no-default-features --test lint pages_of
+
+clean: ## Delete everything that was built or downloaded, but not ./data
+	cargo clean
+	rm -rf sim-tests/e2e/browser/node_modules sim-tests/e2e/realtime/node_modules benches/node/node_modules scripts/linters/node_modules
+
+help-all: ## List all targets: more tests, simulations, measurements, packages and the virtual machine
+	@sed -nE '$(LIST_TARGETS)' $(MAKEFILE_LIST) | expand -t 22
+
+### Builds
+
+build: ## Build the programs of `make run` and loop-device, in target/debug, and start nothing
+	@scripts/install-tools.sh build
+	@cargo build-programs $(SERVERS) --bin loop-device
+
+build-servers:
+	@scripts/install-tools.sh $(if $(call is_on,$(PROJECTION)),projection,build)
+	@cargo build-programs $(SERVERS)
+
+build-short:
+	@cargo build-tests $(SHORT)
+
+build-sim:
+	@scripts/install-tools.sh build
+	@cargo build-programs --bin sim
 
 screenshot: ## Take the pictures of the tour, the dashboard, the chat and the inbox, in docs/images
 	@scripts/install-tools.sh screenshot
@@ -122,11 +154,7 @@ screenshot: ## Take the pictures of the tour, the dashboard, the chat and the in
 	@SCREENSHOTS=$(abspath $(TARGET))/screenshots scripts/nextest --workspace -E 'binary(=e2e) & test(/^browser::two_staff/)'
 	@cp $(TARGET)/screenshots/inbox-1280.png docs/images/inbox.png
 
-clean: ## Delete everything that was built or downloaded, but not ./data
-	cargo clean
-	rm -rf sim-tests/e2e/browser/node_modules sim-tests/e2e/realtime/node_modules benches/node/node_modules scripts/linters/node_modules
-
-### More tests
+### More tests and simulations
 
 api: ## Check that the Rust libraries still offer what the newest release did, or FROM=commit
 	@scripts/install-tools.sh api
@@ -138,22 +166,22 @@ simulations: ## Run all fixed seeds, all deliberate bugs, the coverage check and
 	trap 'echo "To repeat this run: make simulations SIM_FIRST_SEED=$$SIM_FIRST_SEED SIM_FRESH_RUNS=$$SIM_FRESH_RUNS"' EXIT; \
 	SIM_PART=all scripts/nextest --cargo-profile sim --package loop-sim-tests --test simulations
 
-stories: simulations ## The same, and the tests of complete systems at full size
+stories: simulations ## Run `make simulations`, and then all tests of complete systems at full size
 	@scripts/install-tools.sh test
 	@cargo build-tests
 	@SIM_PART=all scripts/nextest --workspace -E 'binary(/^e2e/)'
 
-browsers: ## Tell the browser stories with hubs 150 ms apart, in Chromium and in Firefox; and a shop's in WebKit
+browsers: ## Run the browser tests with hubs 150 ms apart, in Chromium and in Firefox, and one of them in WebKit
 	@scripts/install-tools.sh browsers
 	@cargo build-tests
 	@for firefox in "" "$$(command -v firefox-esr)"; do \
-	    FIREFOX=$$firefox HUB_RTT_MS=150 cargo nextest run --locked --workspace --no-capture -E 'binary(=e2e) & test(/^browser::/) & not test(/dashboard|tour/)'; \
+	    FIREFOX=$$firefox HUB_RTT_MS=150 scripts/nextest --workspace --no-capture -E 'binary(=e2e) & test(/^browser::/) & not test(/dashboard|tour/)'; \
 	done
 	@xvfb-run --auto-servernum node sim-tests/e2e/browser/webkit.mjs $(TARGET)/debug
 
-homes: ## Pass an image between two Chromiums, each behind a NAT in network namespaces of the test's own
+homes: ## Test that two Chromiums share an image, each behind a NAT in network namespaces of the test's own
 	@scripts/install-tools.sh homes
-	@cargo build --locked --profile test --workspace --bins
+	@cargo build-programs --bins
 	@node sim-tests/e2e/browser/homes.mjs $(TARGET)/debug
 
 sim: ## Simulate clusters with faults: SEEDS=100 SCENARIO=chaos (or list); one run: SEED=7 TRACE=1 BREAK=bug
@@ -163,7 +191,7 @@ sim: ## Simulate clusters with faults: SEEDS=100 SCENARIO=chaos (or list); one r
 months: SCENARIO = month
 months: SEEDS = 1
 months: ## Model weeks of volunteers: DAYS=30 SEEDS=1 SCENARIO=month (or list, all)
-	@cargo build --locked --profile sim --package loop-sim-tests --bin months
+	@cargo build --locked --profile sim --package loop-test-tools --bin months
 	@$(TARGET)/sim/months --scenario $(SCENARIO) --seeds $(SEEDS) --first $(FIRST) $(if $(DAYS),--days $(DAYS)) $(if $(BREAK),--break $(BREAK)) $(ARGS)
 
 seeds: SEEDS = 1000
@@ -181,27 +209,27 @@ corpus: ## Check that TEXTS=1000000 hostile messages become harmless markup
 
 ### Long tests of complete systems
 
-churn: ## Run a system whose volunteers leave after 15 s, except for three: FORUMS=13 GUESTS=5; 8 minutes
-	@cargo build --locked --profile test --workspace --bins
+churn: ## Test a system whose volunteers leave after 15 s, except for three: FORUMS=13 GUESTS=5; 8 minutes
+	@cargo build-programs --bins
 	@$(TARGET)/debug/churn --forums $(FORUMS) --guests $(GUESTS) $(ARGS)
 
-anonymous: ## Read GETS=100000 forums that do not exist, and check that nothing grows
-	@cargo build --locked --profile test --workspace --bins
+anonymous: ## Test that reading GETS=100000 forums that do not exist makes nothing grow
+	@cargo build-programs --bins
 	@$(TARGET)/debug/anonymous --gets $(GETS)
 
 alerts: ## Test the Prometheus alerts, one fault after another (part of `make test-long`)
 	@scripts/install-tools.sh test
 	@cargo build-tests
-	@cargo nextest run --locked --workspace --test e2e --no-capture alerts::
+	@scripts/nextest --workspace --test e2e --no-capture alerts::
 
-damage: ## Damage each file of a hub in four ways, alone and in a group, and follow the advice; CASE=words for some
+damage: ## Test the advice after each file of a hub is damaged in four ways, alone and in a group; CASE=words for some
 	@scripts/install-tools.sh test
 	@cargo build-tests
-	@SIM_PART=all cargo nextest run --locked --workspace --test e2e --no-capture damage::
+	@SIM_PART=all scripts/nextest --workspace --test e2e --no-capture damage::
 
 drill: FORUMS = 1000
-drill: ## Back up FORUMS=1000 forums while people write, restore them elsewhere, and compare every message
-	@cargo build --locked --profile test --workspace --bins
+drill: ## Test a backup of FORUMS=1000 forums while people write: restore it elsewhere, and compare every message
+	@cargo build-programs --bins
 	@$(TARGET)/debug/drill --forums $(FORUMS) $(ARGS)
 
 backup-speed: MESSAGES = 1000000
@@ -210,27 +238,21 @@ backup-speed: ## Time a backup and a restore of MESSAGES=1000000 messages, with 
 	@$(TARGET)/release/backup-speed --messages $(MESSAGES)
 
 images: IMAGES = 25000
-images: ## Share IMAGES=25000 images on a standalone server, back it up, restore it, and look at the first one
-	@cargo build --locked --profile test --workspace --bins
+images: ## Test that a standalone server with IMAGES=25000 shared images can be backed up and restored
+	@cargo build-programs --bins
 	@$(TARGET)/debug/images --images $(IMAGES)
 
-upgrade: ## Upgrade the newest release, or FROM=commit, one process at a time, while people write
+upgrade: ## Test an upgrade from the newest release, or FROM=commit, one process at a time, while people write
 	@scripts/try-upgrade.sh $(FROM)
 
-loss: ## Lose a server twice, and recover it from volunteers of whom one runs release 0.2.0
+loss: ## Test the recovery of a server that is lost twice, from volunteers of whom one runs release 0.2.0
 	@cargo build-tests
 	@OLD_PROGRAMS=$$(realpath "$$(scripts/build-commit.sh 8bdc1553 loop-peer)") scripts/nextest --workspace -E 'binary(=e2e) & test(/^model::loss::/)'
 
-private: ## Search all that volunteers receive and store for private text; one of them runs release 0.3.0
+private: ## Test that no volunteer receives or stores private text, also one that runs release 0.3.0
 	@cargo build-tests
 	@programs=$$(scripts/build-commit.sh f28bdbd1 loop-hub loop-peer); \
 	OLD_PROGRAMS=$$programs scripts/nextest --workspace -E 'binary(=e2e) & test(/^private_messages::/)'
-
-release: ## Add HEAD, or COMMIT=commit, to the releases that the tests check: records its data and interfaces
-	@scripts/install-tools.sh test
-	@cargo build-tests
-	@programs=$$(scripts/build-commit.sh $(COMMIT)); \
-	$(TARGET)/python/bin/python3 sim-tests/e2e/releases/release.py --programs "$$programs" add $(COMMIT)
 
 ### Measurements
 
@@ -284,18 +306,24 @@ against: ## Compare the cost of writes with the newest release, or FROM=commit: 
 	@programs=$$(PROFILE=release scripts/build-commit.sh $(FROM) $(COMPARED)); \
 	$(TARGET)/release/load against "$$programs" --rounds $(ROUNDS) $(ARGS)
 
-storm: ## Let SOCKETS=5000 Socket.IO clients send at once, on this machine
+storm: ## Run a load test in which SOCKETS=5000 Socket.IO clients send at once, on this machine
 	@cargo build --locked --release --package loop-storm
 	@$(TARGET)/release/loop-storm swarm --sockets $(SOCKETS) $(ARGS)
 
-storm-million: ## The same with 1,000,000 clients; needs root, 13 GiB of free memory and some minutes
+storm-million: ## Run that load test with 1,000,000 clients; needs root, 13 GiB of free memory and some minutes
 	@cargo build --locked --release --package loop-storm
 	@echo "storm-million: needs root for a network with wider limits (unshare, ip, sysctl), and 13 GiB of free memory" >&2
 	@$(AS_ROOT) unshare --net bash -euc 'ip link set lo up; \
 	    sysctl -qw net.core.somaxconn=65535 net.ipv4.tcp_max_syn_backlog=65535 net.ipv4.ip_local_port_range="1024 65535"; \
 	    exec $(TARGET)/release/loop-storm swarm --sockets 1000000 --leaves 524288 $(ARGS)'
 
-### Packages and images
+### Releases, packages and the virtual machine
+
+release: ## Record the data and interfaces of HEAD, or COMMIT=commit, as a release that the tests check; builds no package
+	@scripts/install-tools.sh test
+	@cargo build-tests
+	@programs=$$(scripts/build-commit.sh $(COMMIT)); \
+	$(TARGET)/python/bin/python3 sim-tests/e2e/releases/release.py --programs "$$programs" add $(COMMIT)
 
 dist: ## Build the Debian packages, an archive of the programs, and lists of their components, in target/dist: ARCH=arm64
 	@scripts/install-tools.sh dist $(FOREIGN_ARCH)
@@ -309,7 +337,7 @@ dist-test: ## Install the packages of `make dist` on a fresh Debian, as in the g
 ifeq ($(FOREIGN_ARCH),)
 	@$(AS_ROOT) deb/try
 else
-	@cargo build --locked --profile test --workspace --bins
+	@cargo build-programs --bins
 	@deb/try-arm64 target/dist $(TARGET)/debug
 endif
 
@@ -331,5 +359,5 @@ vm-twice: ## Build the virtual machine twice, and check that the files are ident
 
 vm-test: ## Boot the images of `make vm` in QEMU, with a real hub: STORY=name for one test
 	@scripts/install-tools.sh vm
-	@cargo build --locked --profile test --package loop-hub --package loop-hubctl --package loop-peer --bins
+	@cargo build-programs $(SERVERS)
 	@$(AS_ROOT) vm/test/run --images target/vm --programs $(TARGET)/debug --variant $(VARIANT) $(STORY)

@@ -5,6 +5,7 @@
 #   scripts/install-tools.sh runner  only a C compiler and nextest, for `make simulations`
 #   scripts/install-tools.sh api     only a C compiler and cargo-semver-checks, for `make api`
 #   scripts/install-tools.sh build   only what a build needs (a C compiler and make, for SQLite and jemalloc)
+#   scripts/install-tools.sh projection  that and MariaDB, for `make run PROJECTION=yes`
 #   scripts/install-tools.sh dist    that and what `make dist` uses; with `arm64` after it, also to cross-compile
 #   scripts/install-tools.sh dist-test  only what `make dist-test` uses; with `arm64` after it, to emulate
 #   scripts/install-tools.sh verify  everything and what `make verify` uses
@@ -26,8 +27,8 @@ have() { command -v "$1" >/dev/null 2>&1; }
 export PATH="$PATH:${CARGO_HOME:-$HOME/.cargo}/bin"
 
 case $wanted in
-api | build | dist | dist-test | runner | short | test | verify | browsers | homes | screenshot | bench | performance | vm) ;;
-*) fail "unknown argument '$wanted' (api, build, dist, dist-test, runner, short, test, verify, browsers, homes, screenshot, bench, performance or vm)" ;;
+api | build | projection | dist | dist-test | runner | short | test | verify | browsers | homes | screenshot | bench | performance | vm) ;;
+*) fail "unknown argument '$wanted' (api, build, projection, dist, dist-test, runner, short, test, verify, browsers, homes, screenshot, bench, performance or vm)" ;;
 esac
 [ "${foreign:-arm64}" = arm64 ] || fail "cannot cross-compile for '$foreign': use ARCH=arm64, or leave it out for this machine's"
 have cargo || fail "cargo is missing: install Rust (https://rustup.rs), stable 1.95 or newer, then run this again"
@@ -72,6 +73,10 @@ if [ -n "$foreign" ]; then
     if [ ! -e /usr/aarch64-linux-gnu/include/stdlib.h ]; then missing+=(libc6-dev-arm64-cross); fi
     need qemu-aarch64 qemu-user
     if [ "$wanted" = dist-test ]; then need curl curl; need jq jq; fi
+elif [ "$wanted" = projection ]; then
+    # These packages have the programs without a system service.
+    if [ ! -x /usr/sbin/mariadbd ]; then need mariadbd mariadb-server-core; fi
+    need mariadb mariadb-client-core
 elif [ "$wanted" = performance ]; then
     if [ ! -e /usr/lib/nginx/modules/ngx_nchan_module.so ]; then missing+=(libnginx-mod-nchan); fi
     if [ ! -x /usr/sbin/nginx ]; then need nginx nginx; fi
@@ -167,7 +172,7 @@ if [ "$wanted $foreign" = "dist arm64" ] && [ ! -d "$(rustc --print target-libdi
     rustup target add $arm || fail "Rust lacks the target $arm: put a toolchain that has it first on PATH"
 fi
 case $wanted in
-build | dist-test | performance | vm) exit 0 ;;
+build | projection | dist-test | performance | vm) exit 0 ;;
 runner) cargo_tool cargo-nextest '^0.9'; exit 0 ;;
 # Each version reads the rustdoc output of only a few Rust versions. An optimised build would take longer than it saves.
 api) CARGO_PROFILE_RELEASE_OPT_LEVEL=0 CARGO_PROFILE_RELEASE_LTO=false cargo_tool cargo-semver-checks '^0.51'; exit 0 ;;

@@ -9,7 +9,7 @@ if ! git rev-parse --quiet --verify "$1^{commit}" >/dev/null; then
     exit 1
 fi
 
-# After `make test`, which builds the same, there is nothing to do.
+# After `make test-long`, which builds the same, there is nothing to do.
 cargo build-tests
 programs=$(scripts/build-commit.sh "$1" loop-hub loop-peer)
 exec "${CARGO_TARGET_DIR:-target}/debug/upgrade" --from "$programs" "${@:2}"

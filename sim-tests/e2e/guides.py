@@ -18,7 +18,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).with_name("releases")))
 
-from guide_checks import inline, operating, optional, proxies, starting  # noqa: E402
+from guide_checks import inline, operating, optional, parts, proxies, starting  # noqa: E402
 from guide_checks.blocks import Guides  # noqa: E402
 from guide_checks.shell import Shell, kill_all  # noqa: E402
 
@@ -30,6 +30,7 @@ SCENARIOS: list[Scenario] = [
     proxies.serve_through_proxies,
     optional.project_into_mysql,
     starting.start_at_a_distance,
+    parts.show_the_parts,
     starting.share_papers,
     starting.replace_socket_io_servers,
     optional.call_with_grpcurl,

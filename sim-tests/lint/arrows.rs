@@ -113,7 +113,9 @@ pub fn what_is_compiled_without_its_tests_has_none() {
 
 pub fn no_two_files_use_one_another_in_a_circle() {
     let (mut packages, mut wrong, mut seen) = (packages(), Vec::new(), 0);
-    packages.retain(|package| !["loop-sim-tests", "loop-benches"].contains(&text(&package["name"])));
+    packages.retain(|package| {
+        !["loop-sim-tests", "loop-test-tools", "loop-benches"].contains(&text(&package["name"]))
+    });
     let targets = packages.iter().flat_map(|package| list(&package["targets"]));
     for library in targets.filter(|target| target["kind"][0] == "lib") {
         let imports = Imports::read(Path::new(text(&library["src_path"]))).unwrap();
@@ -253,7 +255,15 @@ fn what_ships_has_no_switch_for_bugs() {
         assert_eq!(turned_on, name == "loop-sim-tests", "{name} turns on `breakages`: {turned_on}");
     }
     // Neither does a feature that is on by default, nor anything in between.
-    let text = tree(&["--workspace", "--exclude", "loop-sim-tests", "-e", "features,normal"]);
+    let text = tree(&[
+        "--workspace",
+        "--exclude",
+        "loop-sim-tests",
+        "--exclude",
+        "loop-test-tools",
+        "-e",
+        "features,normal",
+    ]);
     assert!(text.contains("loop-proto feature \"grpc\""), "{text}");
     assert!(!text.contains("feature \"breakages\""), "{text}");
 }

@@ -1,7 +1,7 @@
 //! Tests of whole systems, and what they are written with.
 //!
 //! `sim/` has the deterministic simulation, `e2e/` the tests of real processes, and `src/` what both use.
-//! `lint/` has the rules about the repository. No other package depends on this one.
+//! `lint/` has the rules about the repository. Only `tools/`, the programs of long tests, depends on this package.
 
 // An exported RUSTFLAGS replaces .cargo/config.toml without a word, and seeded runs would no longer repeat.
 const _: () =

@@ -217,6 +217,12 @@ impl LocalCluster {
         self.peers.len()
     }
 
+    /// Returns the number of the hub at this place, which counts from 0.
+    #[doc(hidden)]
+    pub fn hub_id(&self, at: usize) -> u64 {
+        self.layout.id(at)
+    }
+
     /// Where hub `at` serves browsers.
     pub fn hub_http(&self, at: usize) -> SocketAddr {
         loopback(self.layout.http[at])

@@ -129,7 +129,7 @@ pub enum LocalError {
     },
     /// A binary that is not there.
     #[error(
-        "no binary {name} in {}; build it with `cargo build --bins`, or name its folder with --bin-dir or LOOP_BIN_DIR",
+        "no binary {name} in {}; build it with `make build`, or name its folder with --bin-dir or LOOP_BIN_DIR",
         looked_in.iter().map(|f| f.display().to_string()).collect::<Vec<_>>().join(" or ")
     )]
     NoBinary {

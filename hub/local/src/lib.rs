@@ -6,6 +6,7 @@
 
 mod cluster;
 mod config;
+mod database;
 mod distance;
 mod error;
 mod files;
@@ -23,6 +24,8 @@ mod trouble;
 
 pub use cluster::{LocalCluster, Member, Who};
 pub use config::{LocalConfig, Port};
+#[doc(hidden)]
+pub use database::LocalDatabase;
 pub use error::LocalError;
 pub use format::needs_migration;
 pub use launch::Launch;

@@ -1,6 +1,7 @@
 //! `loop-local`: a whole system on this machine. Starts hubs and peers, watches over them, stops them on Ctrl-C.
 
 mod demo;
+mod projection;
 
 use std::{
     collections::BTreeMap,
@@ -86,6 +87,10 @@ struct Args {
     /// sample forum, a sample support desk and the archive, and its forums move within seconds
     #[arg(long)]
     demo: bool,
+    /// Also start a MariaDB server, into which each hub writes its SQL projection. It needs the programs
+    /// mariadbd and mariadb, opens no port, and keeps its files in a temporary folder
+    #[arg(long)]
+    projection: bool,
 }
 
 impl Args {
@@ -142,11 +147,15 @@ async fn run(args: &Args) -> Result<(), LocalError> {
     if samples.is_some() {
         SampleFolder::speed_up_moves(&mut config);
     }
-    let started = tokio::select! {
-        _ = &mut stop => return Ok(()), // what was started is killed as it is dropped
-        started = LocalCluster::launch(config.clone(), args.replace_hub) => started,
+    let start = async {
+        let database = if args.projection { Some(projection::start(&mut config).await?) } else { None };
+        let (cluster, launch) = LocalCluster::launch(config.clone(), args.replace_hub).await?;
+        Ok::<_, LocalError>((database, cluster, launch))
     };
-    let (mut cluster, launch) = started?;
+    let (mut database, mut cluster, launch) = tokio::select! {
+        _ = &mut stop => return Ok(()), // what was started is killed as it is dropped
+        started = start => started?,
+    };
     if args.hub_rtt_ms > 0 || args.peer_rtt_ms > 0 {
         say(format_args!(
             "Simulated distance: a round trip takes {} ms between hubs, and {} ms between a peer and a hub. \
@@ -156,14 +165,24 @@ async fn run(args: &Args) -> Result<(), LocalError> {
     }
     let serve = async {
         let demo = if args.demo { start_demo(&cluster, &config, samples).await } else { None };
-        announce(&cluster, &launch, demo.as_ref());
-        watch(&mut cluster, launch.troubles, demo.map(|demo| demo.control)).await;
+        let sql = match &mut database {
+            Some(database) => Some(projection::describe(database, &cluster, &launch).await),
+            None => None,
+        };
+        announce(&cluster, &launch, demo.as_ref(), sql);
+        tokio::join!(
+            watch(&mut cluster, launch.troubles, demo.map(|demo| demo.control)),
+            projection::watch(database.as_mut()),
+        );
     };
     tokio::select! {
         name = &mut stop => say(format_args!("{name}: stopping")),
         () = serve => {}
     }
     cluster.stop_all(|name, stopped| say(format_args!("{name:<8} {}", told(stopped)))).await;
+    if let Some(database) = database {
+        say(format_args!("{:<8} {}", "mariadb", told(database.stop().await)));
+    }
     Ok(())
 }
 
@@ -195,7 +214,12 @@ fn say(line: impl Display) {
     let _ = writeln!(io::stdout(), "{line}");
 }
 
-fn announce(cluster: &LocalCluster, launch: &Launch, demo: Option<&Demo>) {
+fn announce(
+    cluster: &LocalCluster,
+    launch: &Launch,
+    demo: Option<&Demo>,
+    sql: Option<Result<String, LocalError>>,
+) {
     for done in &launch.done {
         say(format_args!("{done}\n"));
     }
@@ -210,6 +234,11 @@ fn announce(cluster: &LocalCluster, launch: &Launch, demo: Option<&Demo>) {
     for (_, trouble) in &launch.troubles {
         let again = if tried_again(trouble) { ". It is tried again" } else { "" };
         say(format_args!("\n{}{again}", words(cluster, trouble)));
+    }
+    match sql {
+        Some(Ok(how_to_query)) => say(format_args!("\n{how_to_query}")),
+        Some(Err(error)) => say(format_args!("\nThe SQL projection does not work: {error}")),
+        None => {}
     }
     let token = cluster.data_dir(Who::Hub(0)).with_file_name("admin-token");
     let (hub, token) = (cluster.hub_ops(0), token.display());

@@ -36,7 +36,7 @@ def operate_a_group(guides: Guides, shell: Shell) -> None:
 
 
 def start_group(guides: Guides, shell: Shell) -> LocalSystem:
-    page = "docs/operators/monitoring.md"
+    page = "docs/operators/projection.md"
     shell.examples |= {"'…'": "'secret'", ":…@": ":secret@"}
     run_sql(shell, guides.one(page, "CREATE USER"))
     run_sql(shell, "CREATE DATABASE loop_h2; CREATE DATABASE loop_h3")
@@ -79,7 +79,7 @@ def read_over_http(guides: Guides, shell: Shell) -> None:
 
 
 def query_projection(guides: Guides, shell: Shell) -> None:
-    page = "docs/operators/monitoring.md"
+    page = "docs/operators/projection.md"
     query = guides.one(page, "SELECT")
     eventually(lambda: run_sql(shell, query, "loop_h1", prints=r"\n\d+\t\w+\t\d{4}-"))
     shell.run_all(guides.commands(page, "hubctl projection"))

@@ -17,7 +17,7 @@ ONE_HUB = 'make run DEMO=no ARGS="--hubs 1 --peers 1"'
 
 def project_into_mysql(guides: Guides, shell: Shell) -> None:
     """Follows the SQL guide on the server in `MYSQLD`."""
-    mysqld, page = os.environ.get("MYSQLD"), "docs/operators/monitoring.md"
+    mysqld, page = os.environ.get("MYSQLD"), "docs/operators/projection.md"
     if not mysqld:
         print("guides: MySQL is skipped, because MYSQLD is not set")
         return
@@ -41,6 +41,6 @@ def call_with_grpcurl(_guides: Guides, shell: Shell) -> None:
         return
     LocalSystem(shell, ONE_HUB).visitor("ann").post(FORUM, "reflected")
     services = shell.run("grpcurl -plaintext 127.0.0.1:8080 list").split()
-    ours = [name for name in services if not name.startswith("grpc.reflection.")]
-    require(ours == ["loop.p2p.v1.ForumService"], f"grpcurl lists {services}")
-    shell.run(f"""grpcurl -plaintext -d '{{"forum": "{FORUM}"}}' 127.0.0.1:8080 {ours[0]}/Read""", "reflected")
+    ours = sorted(name for name in services if not name.startswith("grpc.reflection."))
+    require(ours == [f"loop.p2p.v1.{name}Service" for name in ("Event", "Forum", "Site")], f"grpcurl lists {services}")
+    shell.run(f"""grpcurl -plaintext -d '{{"forum": "{FORUM}"}}' 127.0.0.1:8080 loop.p2p.v1.ForumService/Read""", "reflected")

@@ -19,6 +19,8 @@ from .blocks import REPOSITORY
 
 # A command with one of these would leave the test's folders, or reach something that the test has not started.
 UNREPLACED = re.compile(r"\bsudo\b|\.example\b|[ =]/(etc|var)/|:(8080|9080|9180)\b")
+# The programs exist, so make must not run these targets.
+BUILT = "--old-file build --old-file build-servers --old-file build-sim"
 CONFIRMATION = re.compile(r"Type (.+) to confirm: $")
 
 running: set["Process"] = set()
@@ -114,7 +116,7 @@ class Shell(ExitStack):
         self.examples: dict[str, str] = {}
         makefile = shlex.quote(str(REPOSITORY / "Makefile"))
         # Commands that change the shell itself, such as `export`. They are repeated before each later command.
-        self.settings = [f'make() {{ command make --file {makefile} --old-file build --old-file build-servers "$@"; }}']
+        self.settings = [f'make() {{ command make --file {makefile} {BUILT} "$@"; }}']
         self.env = {
             "HOME": str(folder),
             "LANG": "C.UTF-8",
@@ -139,10 +141,9 @@ class Shell(ExitStack):
         script = f'#!/bin/sh\nexec {launcher} --http-port 0 --grpc-port 0 "$@"\n'
         subprocess.run(["install", "/dev/stdin", built / "loop-local"], input=script, text=True, check=True)
 
-    def provide(self, build: str) -> None:
-        """Puts the program that a `cargo build` command would make into `target/debug`, without compiling."""
-        name = build.removeprefix("cargo build --locked --package ")
-        require((self.programs / name).is_file(), f"`{build}` builds none of the programs")
+    def provide(self, name: str) -> None:
+        """Puts a program that make would build into `target/debug`, without compiling."""
+        require((self.programs / name).is_file(), f"there is no program {name}")
         (self.folder / "target/debug" / name).symlink_to(self.programs / name)
 
     def second_terminal(self, name: str) -> "Shell":

@@ -7,7 +7,7 @@ from device import Page
 from system import eventually, free_ports, require
 from visitor import fetch
 
-from .blocks import Guides
+from .blocks import REPOSITORY, Guides
 from .servers import FORUM, LocalSystem
 from .shell import Shell
 
@@ -26,7 +26,8 @@ def start_at_a_distance(guides: Guides, shell: Shell) -> None:
 def share_papers(guides: Guides, shell: Shell) -> None:
     guide = "docs/extras/devices.md"
     build, make_run = guides.commands(guide, "LOOP_HUB_DEVICES")
-    shell.provide(build)
+    shell.run(f"command {build} --file {REPOSITORY / 'Makefile'} --dry-run", "--bin loop-device")
+    shell.provide("loop-device")
     shell.provide("hubctl")
     system = LocalSystem(shell, make_run)
 
