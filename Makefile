@@ -61,7 +61,7 @@ export PATH := $(PATH):$(or $(CARGO_HOME),$(HOME)/.cargo)/bin
 # Debian is installed into a folder, and QEMU may get one: that needs root, the rest does not.
 AS_ROOT := $(if $(filter 0,$(shell id -u)),,sudo --preserve-env=MIRROR,SECURITY_MIRROR,SOURCE_DATE_EPOCH,SUITE)
 
-# Is not empty if an option such as DEMO is switched on.
+# This function returns a word if an option such as DEMO is switched on.
 is_on = $(filter-out no off 0 false,$(1))
 
 SERVERS := $(addprefix --bin ,loop-hub hubctl loop-local loop-migrate loop-peer)

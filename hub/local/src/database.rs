@@ -22,7 +22,7 @@ use super::{LocalError, Stopped, cluster::ASK_EVERY, files::failed, guard::Guard
 
 const NAME: &str = "mariadb";
 const CLIENT: &str = "mariadb";
-/// These keep the client from another server that the user's settings or `MYSQL_HOST` name.
+/// With these options, the client ignores any other server that the user's settings or `MYSQL_HOST` name.
 const CLIENT_OPTIONS: [&str; 3] = ["--no-defaults", "--host=localhost", "--protocol=socket"];
 const SERVER: &str = "mariadbd";
 
@@ -140,7 +140,9 @@ impl LocalDatabase {
                 return Ok(());
             }
 
-            let (name, log, tail) = (NAME.to_owned(), self.log().to_owned(), self.server.log_tail());
+            let name = NAME.to_owned();
+            let log = self.log().to_owned();
+            let tail = self.server.log_tail();
             if let Some(status) = self.server.exited() {
                 return Err(LocalError::Exited { name, status, log, tail });
             }

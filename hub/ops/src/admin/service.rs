@@ -171,7 +171,8 @@ async fn show_forum(
     request: &Request<v1::ShowForumRequest>,
 ) -> Result<v1::ForumInfo, Status> {
     let mut info = lists::forum(caught_up(cx).await, request.get_ref().clone())?;
-    let (id, with_people) = (info.forum_id, request.get_ref().people);
+    let id = info.forum_id;
+    let with_people = request.get_ref().people;
     let people = async { if with_people { people::of_forum(cx, id).await } else { None } };
     (info.blocked, info.people) = join!(plan::blocked(cx, request, id), people);
     Ok(info)

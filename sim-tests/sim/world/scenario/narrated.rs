@@ -53,8 +53,10 @@ pub(super) fn narrated(world: &mut World) -> Result<(), Failure> {
 
 fn fail_over(world: &mut World) -> Result<(), Failure> {
     let old = leader(world)?;
-    let (old_name, cut_at) = (world.hub_name(old), world.elapsed());
-    let (id, task) = (newest_message_id(world), world.ledger.newest());
+    let old_name = world.hub_name(old);
+    let cut_at = world.elapsed();
+    let id = newest_message_id(world);
+    let task = world.ledger.newest();
     world.crash_hub(old, POWER_CUT);
     narrate(
         world,
@@ -65,7 +67,8 @@ fn fail_over(world: &mut World) -> Result<(), Failure> {
         Some(new) if new != old => Ok(()),
         _ => Err("no other hub was elected".into()),
     })?;
-    let (new_name, took_ms) = (world.hub_name(leader(world)?), (world.elapsed() - cut_at).as_millis());
+    let new_name = world.hub_name(leader(world)?);
+    let took_ms = (world.elapsed() - cut_at).as_millis();
     narrate(world, format!("The other hubs elect {new_name}, within {took_ms} ms."));
 
     let id = next_message(world)?;
@@ -78,8 +81,10 @@ fn fail_over(world: &mut World) -> Result<(), Failure> {
 
 fn migrate(world: &mut World) -> Result<(), Failure> {
     let mut moving = Move::any(world, true).ok_or_else(|| Failure("the forum cannot move".into()))?;
-    let (from, to) = (peer_name(world, moving.from), peer_name(world, moving.to));
-    let (before, acknowledged) = (holders(world, moving.forum), world.oracle.counts().acked);
+    let from = peer_name(world, moving.from);
+    let to = peer_name(world, moving.to);
+    let before = holders(world, moving.forum);
+    let acknowledged = world.oracle.counts().acked;
     narrate(
         world,
         format!("Migration: the forum is on {before}. The operator moves it from {from} to {to}."),
