@@ -29,7 +29,7 @@ use super::{
 };
 
 /// How long a process may take to leave after SIGTERM.
-const GRACE: Duration = Duration::from_secs(5);
+pub(super) const GRACE: Duration = Duration::from_secs(5);
 
 /// What hubs hold clients to; 0 is no limit.
 const LIMITS: [&str; 5] = [

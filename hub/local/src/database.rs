@@ -18,7 +18,14 @@ use tokio::{
     time::{Instant, sleep},
 };
 
-use super::{LocalError, Stopped, cluster::ASK_EVERY, files::failed, guard::Guard, process::Process};
+use super::{
+    LocalError, Stopped,
+    cluster::{ASK_EVERY, GRACE},
+    files::failed,
+    guard::Guard,
+    process::Process,
+    shell_word,
+};
 
 const NAME: &str = "mariadb";
 const CLIENT: &str = "mariadb";
@@ -31,11 +38,10 @@ const SERVER_ON_DEBIAN: &str = "/usr/sbin/mariadbd";
 
 /// The server needs about a second. The rest is room for a machine that is also compiling.
 const ANSWERS_WITHIN: Duration = Duration::from_secs(60);
-const STOPS_WITHIN: Duration = Duration::from_secs(5);
 
-/// The newest writes, with the message ids that the hubs gave them.
+/// The newest writes to which the hubs gave a message id.
 const SAMPLE_QUERY: &str = "SELECT int_request_id, int_p2p_layer_id, int_message_id, enm_status, date_when_received \
-    FROM tbl_client_request WHERE enm_type = 'write' ORDER BY int_request_id DESC LIMIT 10";
+    FROM tbl_client_request WHERE int_message_id IS NOT NULL ORDER BY int_request_id DESC LIMIT 10";
 
 /// A running MariaDB server. It is killed, and its files are deleted, when this value is dropped.
 pub struct LocalDatabase {
@@ -55,7 +61,7 @@ impl LocalDatabase {
         let tables = folder.path().join("data");
         fs::create_dir(&tables).map_err(failed("make", &tables))?;
 
-        let guard = Guard::start()?;
+        let guard = Guard::start_with_leftovers(&[folder.path()])?;
         let program = if Path::new(SERVER_ON_DEBIAN).exists() { SERVER_ON_DEBIAN } else { SERVER };
         let arguments = server_arguments(folder.path());
         let log = folder.path().join("mariadb.log");
@@ -89,9 +95,9 @@ impl LocalDatabase {
 
     /// Returns a shell command that shows the newest writes in this hub's tables.
     pub fn sample_command(&self, hub: u64) -> String {
-        let socket = self.socket().display().to_string().replace('\'', r"'\''");
+        let socket = shell_word(&self.socket().to_string_lossy());
         let options = CLIENT_OPTIONS.join(" ");
-        format!("{CLIENT} {options} --socket='{socket}' --table loop_h{hub} -e \"{SAMPLE_QUERY}\"")
+        format!("{CLIENT} {options} --socket={socket} --table loop_h{hub} -e \"{SAMPLE_QUERY}\"")
     }
 
     /// Returns the server's process id, if it runs.
@@ -116,7 +122,7 @@ impl LocalDatabase {
 
     /// Stops the server, and deletes its files.
     pub async fn stop(mut self) -> Stopped {
-        self.server.stop(STOPS_WITHIN).await
+        self.server.stop(GRACE).await
     }
 
     fn socket(&self) -> PathBuf {

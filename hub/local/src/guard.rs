@@ -1,22 +1,30 @@
 //! Ends what a launcher has started when the launcher is killed, and so cannot do it itself.
 
 use std::{
+    io::Write,
     os::unix::process::CommandExt,
+    path::Path,
     process::{Child, Command, Stdio},
 };
 
 use super::LocalError;
 
 /// The input ends with the last process that could write to it, which is the launcher. Then all in this group are killed, the shell too.
-const SCRIPT: &str = "read -r nothing; kill -KILL 0";
+/// A launcher that ends in order writes a line first, and deals with its folders itself.
+const SCRIPT: &str = r#"read -r nothing || rm -rf -- "$@"; kill -KILL 0"#;
 
 /// A shell that waits for the launcher's end.
 pub(super) struct Guard(Child);
 
 impl Guard {
     pub fn start() -> Result<Self, LocalError> {
+        Self::start_with_leftovers(&[])
+    }
+
+    /// Starts a guard that also deletes these folders if the launcher is killed.
+    pub fn start_with_leftovers(folders: &[&Path]) -> Result<Self, LocalError> {
         let mut shell = Command::new("/bin/sh");
-        shell.args(["-c", SCRIPT]).process_group(0);
+        shell.args(["-c", SCRIPT, "guard"]).args(folders).process_group(0);
         let started = shell.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).spawn();
         let failed = |source| LocalError::Spawn { name: "a guard".into(), program: "/bin/sh".into(), source };
         started.map(Self).map_err(failed)
@@ -30,7 +38,28 @@ impl Guard {
 
 impl Drop for Guard {
     fn drop(&mut self) {
-        // Closes its input, too.
+        if let Some(mut input) = self.0.stdin.take() {
+            // This fails only if the shell has already ended.
+            let _ = input.write_all(b"\n");
+        }
         let _ended = self.0.wait();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn leftovers_are_deleted_only_if_the_launcher_is_killed() {
+        let folder = tempfile::tempdir().unwrap();
+        drop(Guard::start_with_leftovers(&[folder.path()]).unwrap());
+        assert!(folder.path().exists());
+
+        let mut guard = Guard::start_with_leftovers(&[folder.path()]).unwrap();
+        // The kernel closes the pipes of a killed process in the same way.
+        guard.0.stdin = None;
+        drop(guard);
+        assert!(!folder.path().exists());
     }
 }

@@ -20,6 +20,7 @@ mod process;
 mod proxy;
 mod ready;
 mod replace;
+mod shell;
 mod trouble;
 
 pub use cluster::{LocalCluster, Member, Who};
@@ -32,4 +33,6 @@ pub use launch::Launch;
 pub use ports::free as free_ports;
 pub use process::{Signal, Stopped};
 pub use proxy::{DelayProxy, LinkProfile};
+#[doc(hidden)]
+pub use shell::shell_word;
 pub use trouble::{NotRunning, Trouble, WayBack};

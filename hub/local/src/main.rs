@@ -1,5 +1,6 @@
 //! `loop-local`: a whole system on this machine. Starts hubs and peers, watches over them, stops them on Ctrl-C.
 
+mod back_off;
 mod demo;
 mod projection;
 
@@ -15,20 +16,15 @@ use std::{
 use clap::Parser;
 use loop_local::{
     Launch, LocalCluster, LocalConfig, LocalError, NotRunning, Port, Stopped, Trouble, Who, needs_migration,
+    shell_word,
 };
 use tokio::{
     signal::unix::{SignalKind, signal},
     time::{Instant, interval},
 };
 
+use back_off::BackOff;
 use demo::{Control, Demo, SampleFolder};
-
-/// First wait before a process that ended is started again; doubled each time.
-const BACK_OFF_MIN: Duration = Duration::from_secs(1);
-const BACK_OFF_MAX: Duration = Duration::from_secs(30);
-
-/// A process that ran this long starts with a short wait again.
-const STEADY_AFTER: Duration = Duration::from_secs(60);
 
 /// How often it is looked whether what keeps a process from being started is over: a port that was taken, say.
 const TRY_AGAIN: Duration = Duration::from_secs(2);
@@ -170,9 +166,10 @@ async fn run(args: &Args) -> Result<(), LocalError> {
             None => None,
         };
         announce(&cluster, &launch, demo.as_ref(), sql);
+        let shown_hub = projection::shown_hub(&cluster, &launch);
         tokio::join!(
             watch(&mut cluster, launch.troubles, demo.map(|demo| demo.control)),
-            projection::watch(database.as_mut()),
+            projection::watch(database.as_mut(), shown_hub),
         );
     };
     tokio::select! {
@@ -237,7 +234,7 @@ fn announce(
     }
     match sql {
         Some(Ok(how_to_query)) => say(format_args!("\n{how_to_query}")),
-        Some(Err(error)) => say(format_args!("\nThe SQL projection does not work: {error}")),
+        Some(Err(error)) => say(format_args!("\n{}: {error}", projection::BROKEN)),
         None => {}
     }
     let token = cluster.data_dir(Who::Hub(0)).with_file_name("admin-token");
@@ -282,10 +279,7 @@ fn replacing(id: u64) -> String {
         match argument.as_str() {
             "--replace-hub" => drop(arguments.next()),
             other if other.starts_with("--replace-hub=") => {}
-            plain if plain.chars().all(|c| c.is_ascii_alphanumeric() || "-_./:=".contains(c)) => {
-                command.push(argument);
-            }
-            other => command.push(format!("'{}'", other.replace('\'', "'\\''"))),
+            other => command.push(shell_word(other)),
         }
     }
     format!("{} --replace-hub {id}", command.join(" "))
@@ -371,13 +365,12 @@ struct Ended {
 struct Wait {
     who: Who,
     due: Option<Instant>,
-    started: Instant,
-    back_off: Duration,
+    back_off: BackOff,
 }
 
 impl Ended {
     fn wait(&mut self, who: Who, now: Instant) -> &mut Wait {
-        let new = Wait { who, due: None, started: now, back_off: Duration::ZERO };
+        let new = Wait { who, due: None, back_off: BackOff::new(now) };
         self.waits.entry(format!("{who:?}")).or_insert(new)
     }
 
@@ -389,9 +382,8 @@ impl Ended {
     /// A process ended `now`: how long until it is started again.
     fn note(&mut self, who: Who, now: Instant) -> Duration {
         let wait = self.wait(who, now);
-        let steady = now.duration_since(wait.started) >= STEADY_AFTER;
-        let next = if steady { BACK_OFF_MIN } else { (wait.back_off * 2).clamp(BACK_OFF_MIN, BACK_OFF_MAX) };
-        (wait.back_off, wait.due) = (next, Some(now + next));
+        let next = wait.back_off.next_wait(now);
+        wait.due = Some(now + next);
         next
     }
 
@@ -411,7 +403,8 @@ impl Ended {
         let mut due = Vec::new();
         for wait in self.waits.values_mut() {
             if wait.due.is_some_and(|at| at <= now) {
-                (wait.due, wait.started) = (None, now);
+                wait.due = None;
+                wait.back_off.note_start(now);
                 due.push(wait.who);
             }
         }
@@ -446,7 +439,7 @@ mod tests {
             assert_eq!(ended.due(now), [], "it is told once");
         }
         assert_eq!(waits, [1, 2, 4, 8, 16, 30, 30]);
-        assert_eq!(ended.note(Who::Peer(1), now + STEADY_AFTER), BACK_OFF_MIN);
+        assert_eq!(ended.note(Who::Peer(1), now + back_off::STEADY_AFTER), back_off::FIRST_WAIT);
     }
 
     #[test]

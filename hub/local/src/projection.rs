@@ -1,9 +1,11 @@
 //! The option `--projection` of `loop-local`: connects the hubs to a MariaDB server, and tells the user how to query it.
 
 use loop_local::{Launch, LocalCluster, LocalConfig, LocalDatabase, LocalError};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
-use crate::{BACK_OFF_MAX, BACK_OFF_MIN, WATCH_EVERY, say};
+use crate::{WATCH_EVERY, back_off::BackOff, say};
+
+pub const BROKEN: &str = "The SQL projection does not work";
 
 /// Starts MariaDB, and sets the hubs up to write into it.
 pub async fn start(config: &mut LocalConfig) -> Result<LocalDatabase, LocalError> {
@@ -12,7 +14,12 @@ pub async fn start(config: &mut LocalConfig) -> Result<LocalDatabase, LocalError
     Ok(database)
 }
 
-/// Waits for the tables of a hub that serves, and returns the text that tells the user about them.
+/// Returns the number of the hub whose tables the sample query reads, unless no hub serves.
+pub fn shown_hub(cluster: &LocalCluster, launch: &Launch) -> Option<u64> {
+    launch.ready.first().map(|at| cluster.hub_id(*at))
+}
+
+/// Returns the text that tells the user about the server and its tables.
 pub async fn describe(
     database: &mut LocalDatabase,
     cluster: &LocalCluster,
@@ -22,17 +29,20 @@ pub async fn describe(
     database.add_hubs((0..cluster.hub_count()).map(|at| cluster.hub_id(at))).await?;
     let pid = database.pid().unwrap_or(0);
     let server = format!("MariaDB has pid {pid}, and its log is {}.", database.log().display());
-    let Some(at) = launch.ready.first() else { return Ok(server) };
-
-    let hub = cluster.hub_id(*at);
-    database.await_tables(hub).await?;
+    let Some(hub) = shown_hub(cluster, launch) else { return Ok(server) };
     Ok(format!("{server} Write a message, and then try this query:\n{}", database.sample_command(hub)))
 }
 
-/// Starts MariaDB again whenever it ends. This function never returns.
-pub async fn watch(database: Option<&mut LocalDatabase>) {
+/// Reports if the hub's tables do not appear, and then starts MariaDB again whenever it ends. This function never returns.
+pub async fn watch(database: Option<&mut LocalDatabase>, shown_hub: Option<u64>) {
     let Some(database) = database else { return std::future::pending().await };
-    let mut back_off = BACK_OFF_MIN;
+    if let Some(hub) = shown_hub
+        && let Err(error) = database.await_tables(hub).await
+    {
+        say(format_args!("{BROKEN}: {error}"));
+    }
+
+    let mut back_off = BackOff::new(Instant::now());
     loop {
         sleep(WATCH_EVERY).await;
         if let Some(status) = database.take_ended() {
@@ -42,8 +52,8 @@ pub async fn watch(database: Option<&mut LocalDatabase>) {
             continue;
         }
 
-        sleep(back_off).await;
-        back_off = (back_off * 2).min(BACK_OFF_MAX);
+        sleep(back_off.next_wait(Instant::now())).await;
+        back_off.note_start(Instant::now());
         match database.restart() {
             Ok(()) => say(format_args!("MariaDB started again, pid {}", database.pid().unwrap_or(0))),
             Err(error) => say(format_args!("The hubs run without MariaDB: {error}")),

@@ -135,7 +135,10 @@ fn one(args: &Args, scenario: &scenario::Scenario, seed: u64, broken: Option<Bug
         if !args.trace {
             outcome.newest.iter().for_each(|line| println!("{line}"));
         }
-        println!("{}", sentence(&outcome, began.elapsed()));
+        // A narrated run that ends well has said so in its last sentence.
+        if outcome.failure.is_some() || outcome.narration.is_empty() {
+            println!("{}", sentence(&outcome, began.elapsed()));
+        }
     }
     Ok(outcome.failure.is_none())
 }
