@@ -3,7 +3,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help help-all run build build-servers build-sim build-short quick test test-long lint verify fix screenshot performance bench against corpus sim-story sim churn anonymous alerts damage drill backup-speed images upgrade api loss private release months seeds breakages simulations stories browsers homes storm storm-million dist dist-test vm vm-twice vm-test clean
+.PHONY: help help-all run build build-servers build-sim build-short quick test test-long lint verify fix screenshot performance bench against corpus sim-story sim churn anonymous allocator alerts damage drill backup-speed images upgrade api loss private release months seeds breakages simulations stories browsers homes storm storm-million dist dist-test vm vm-twice vm-test clean
 
 # For `make run`: more flags for loop-local, for example  make run ARGS="--http-port 8090 --data-dir /tmp/loop"
 ARGS ?=
@@ -89,7 +89,7 @@ quick: ## Lint and test what has changed; also STORY=name, SCENARIO=name SEED=1,
 test: ## Run the short suite: the tests of the product's crates, and one of each main promise. Installs what it needs
 	@scripts/install-tools.sh build; \
 	scripts/install-tools.sh short & tools=$$!; \
-	cargo build-tests $(SHORT); \
+	$(MAKE) --no-print-directory build-short; \
 	wait $$tools; \
 	NEXTEST_PROFILE=short scripts/nextest --workspace $(SHORT); \
 	echo "make test took $$SECONDS s; \`make test-long\` runs the other tests"
@@ -103,7 +103,7 @@ test-long: ## Run all other tests: complete systems, browsers, guides, older rel
 	NEXTEST_PROFILE=short scripts/nextest --workspace --ignore-default-filter -E 'not default()'; \
 	echo "make test-long took $$SECONDS s"
 
-lint: ## Run linters and type checkers on the files that release 6f0cca18 did not have
+lint: ## Run linters and type checkers on all files except those of the first two releases
 	@scripts/install-tools.sh test
 	@scripts/lint
 
@@ -117,6 +117,7 @@ verify: api ## Run all that CI runs, and check the Rust interface, formatting, c
 	deb/check --lintian
 	RUSTDOCFLAGS="-D warnings --cfg tokio_unstable" cargo doc --locked --workspace --no-deps --quiet
 	CARGO_TARGET_DIR=$(abspath $(TARGET)) .ci/run
+	@$(MAKE) --no-print-directory allocator
 
 fix: ## Format, apply clippy's fixes, and regenerate the pages of options and promises
 	cargo clippy --workspace --all-targets --features loop-benches/criterion --fix --allow-dirty --allow-staged
@@ -216,6 +217,10 @@ churn: ## Test a system whose volunteers leave after 15 s, except for three: FOR
 anonymous: ## Test that reading GETS=100000 forums that do not exist makes nothing grow
 	@cargo build-programs --bins
 	@$(TARGET)/debug/anonymous --gets $(GETS)
+
+allocator: ## Test the memory limits under hostile clients with jemalloc, which released hubs use (part of `make verify`)
+	@scripts/install-tools.sh test
+	@scripts/nextest --workspace --features loop-hub/jemalloc -E 'binary(=e2e) & test(/^hostile(_connections)?::/)'
 
 alerts: ## Test the Prometheus alerts, one fault after another (part of `make test-long`)
 	@scripts/install-tools.sh test
