@@ -11,12 +11,12 @@ use http::{
 };
 use http_body_util::BodyExt;
 use loop_atomjump::Words;
+use loop_hub_linker as linker;
 
 use crate::{
     answer::{self, Answer},
     answer_body::AnswerBody,
     files::{self, File},
-    linker,
 };
 
 /// The modules of the chat page, of the owners' page, of the dashboard and of sharing, by their paths in `hub/web`; `build.rs` lists them.

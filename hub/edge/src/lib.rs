@@ -25,7 +25,6 @@ mod files;
 mod forms;
 mod icons;
 mod jsonp;
-mod linker;
 mod mail_links;
 mod measure;
 mod mount;

@@ -50,7 +50,7 @@ use crate::{
     body::{Bodies, waits_for_continue},
     environment::Environment,
     gateway::setup::LinkError,
-    linker, sender,
+    sender,
     shim::{self, Refusal},
 };
 
@@ -74,7 +74,8 @@ const STYLE: &[u8] = concat!(
 )
 .as_bytes();
 /// One script, so that no browser runs parts of two versions.
-static SCRIPT: LazyLock<String> = LazyLock::new(|| linker::link(assets::MODULES, &["dashboard/script.js"]));
+static SCRIPT: LazyLock<String> =
+    LazyLock::new(|| loop_hub_linker::link(assets::MODULES, &["dashboard/script.js"]));
 const ERASURE_SCRIPT: &[u8] = include_bytes!("../../../web/dashboard/erasure.js");
 const FAVICON: &[u8] = include_bytes!("../../../web/favicon.svg");
 

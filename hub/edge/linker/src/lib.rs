@@ -3,6 +3,10 @@
 //! It knows `import { a, b } from './x.js';`, the same with `export` or with `* as x`, and `export` before a `const`, `function` or `class`,
 //! all at the start of a line. Each module keeps a scope of its own. The sources are ours, so anything else is a panic that the
 //! first test shows.
+//!
+//! It is a crate of its own so that builds for development can optimise it: a hub runs it at each start.
+
+#![doc(hidden)]
 
 use std::fmt::Write;
 
