@@ -89,7 +89,7 @@ quick: ## Lint and test what has changed; also STORY=name, SCENARIO=name SEED=1,
 test: ## Run the short suite: the tests of the product's crates, and one of each main promise. Installs what it needs
 	@scripts/install-tools.sh build; \
 	scripts/install-tools.sh short & tools=$$!; \
-	$(MAKE) --no-print-directory build-short; \
+	cargo build-tests $(SHORT); \
 	wait $$tools; \
 	NEXTEST_PROFILE=short scripts/nextest --workspace $(SHORT); \
 	echo "make test took $$SECONDS s; \`make test-long\` runs the other tests"
@@ -103,11 +103,11 @@ test-long: ## Run all other tests: complete systems, browsers, guides, older rel
 	NEXTEST_PROFILE=short scripts/nextest --workspace --ignore-default-filter -E 'not default()'; \
 	echo "make test-long took $$SECONDS s"
 
-lint: ## Run linters and type checkers on all files except those of the first two releases
+lint: ## Run linters and type checkers on new files; scripts/lint says which are exempt
 	@scripts/install-tools.sh test
 	@scripts/lint
 
-verify: api ## Run all that CI runs, and check the Rust interface, formatting, clippy, licences and documentation
+verify: api ## Run all that CI runs, and check the Rust interface, formatting, clippy, licences, documentation and jemalloc
 	@scripts/install-tools.sh verify
 	cargo fmt --all --check
 	cargo clippy --locked --workspace --lib --bins -- -D warnings
@@ -220,7 +220,7 @@ anonymous: ## Test that reading GETS=100000 forums that do not exist makes nothi
 
 allocator: ## Test the memory limits under hostile clients with jemalloc, which released hubs use (part of `make verify`)
 	@scripts/install-tools.sh test
-	@scripts/nextest --workspace --features loop-hub/jemalloc -E 'binary(=e2e) & test(/^hostile(_connections)?::/)'
+	@scripts/nextest --workspace --features loop-hub/jemalloc -E 'binary(=e2e) & test(/^hostile(_peer)?::/)'
 
 alerts: ## Test the Prometheus alerts, one fault after another (part of `make test-long`)
 	@scripts/install-tools.sh test

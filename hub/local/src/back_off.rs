@@ -27,7 +27,7 @@ impl BackOff {
         self.started = now;
     }
 
-    /// Returns how long the process waits, which has ended `now`.
+    /// Returns the wait before the next start of a process that has ended at `now`.
     pub fn next_wait(&mut self, now: Instant) -> Duration {
         let was_steady = now.duration_since(self.started) >= STEADY_AFTER;
         let doubled = (self.last_wait * 2).clamp(FIRST_WAIT, LONGEST_WAIT);

@@ -10,8 +10,9 @@ use std::{
 use super::LocalError;
 
 /// The input ends with the last process that could write to it, which is the launcher. Then all in this group are killed, the shell too.
-/// A launcher that ends in order writes a line first, and deals with its folders itself.
-const SCRIPT: &str = r#"read -r nothing || rm -rf -- "$@"; kill -KILL 0"#;
+/// A launcher that ends in order writes a line first, and deals with its folders itself. Otherwise the folders are
+/// deleted, with a second try in case a process has just created a file there.
+const SCRIPT: &str = r#"read -r nothing || rm -rf -- "$@" || rm -rf -- "$@"; kill -KILL 0"#;
 
 /// A shell that waits for the launcher's end.
 pub(super) struct Guard(Child);
@@ -33,6 +34,12 @@ impl Guard {
     /// The group of processes that it ends.
     pub fn group(&self) -> i32 {
         self.0.id().cast_signed()
+    }
+
+    /// Closes the pipe without a line, as the kernel does for a killed launcher.
+    #[cfg(test)]
+    pub fn lose_launcher(mut self) {
+        self.0.stdin = None;
     }
 }
 
@@ -56,10 +63,7 @@ mod tests {
         drop(Guard::start_with_leftovers(&[folder.path()]).unwrap());
         assert!(folder.path().exists());
 
-        let mut guard = Guard::start_with_leftovers(&[folder.path()]).unwrap();
-        // The kernel closes the pipes of a killed process in the same way.
-        guard.0.stdin = None;
-        drop(guard);
+        Guard::start_with_leftovers(&[folder.path()]).unwrap().lose_launcher();
         assert!(!folder.path().exists());
     }
 }

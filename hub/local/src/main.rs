@@ -165,8 +165,9 @@ async fn run(args: &Args) -> Result<(), LocalError> {
             Some(database) => Some(projection::describe(database, &cluster, &launch).await),
             None => None,
         };
+        let query_is_shown = matches!(sql, Some(Ok(_)));
+        let shown_hub = projection::shown_hub(&cluster, &launch).filter(|_| query_is_shown);
         announce(&cluster, &launch, demo.as_ref(), sql);
-        let shown_hub = projection::shown_hub(&cluster, &launch);
         tokio::join!(
             watch(&mut cluster, launch.troubles, demo.map(|demo| demo.control)),
             projection::watch(database.as_mut(), shown_hub),

@@ -284,8 +284,7 @@ mod tests {
         let mut child = Process { group: guard.group(), ..shell(folder.path(), "echo runs; sleep 60") };
         child.start().unwrap();
         until_log_has(&child, "runs").await;
-        // What the system does for whoever is killed: it closes what that had open.
-        drop(guard);
+        guard.lose_launcher();
         assert_eq!(end_of(&mut child).await.signal(), Some(9));
     }
 

@@ -33,7 +33,9 @@ pub async fn describe(
     Ok(format!("{server} Write a message, and then try this query:\n{}", database.sample_command(hub)))
 }
 
-/// Reports if the hub's tables do not appear, and then starts MariaDB again whenever it ends. This function never returns.
+/// Starts MariaDB again whenever it ends. This function never returns.
+///
+/// It first waits for the tables of `shown_hub`, and tells the user if they do not appear.
 pub async fn watch(database: Option<&mut LocalDatabase>, shown_hub: Option<u64>) {
     let Some(database) = database else { return std::future::pending().await };
     if let Some(hub) = shown_hub
