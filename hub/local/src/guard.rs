@@ -10,8 +10,8 @@ use std::{
 use super::LocalError;
 
 /// The input ends with the last process that could write to it, which is the launcher. Then all in this group are killed, the shell too.
-/// A launcher that ends in order writes a line first, and deals with its folders itself. Otherwise the folders are
-/// deleted, with a second try in case a process has just created a file there.
+/// A launcher that exits normally writes a line first, and deletes its folders itself. Otherwise the shell deletes
+/// them, with a second try in case a process has just created a file there.
 const SCRIPT: &str = r#"read -r nothing || rm -rf -- "$@" || rm -rf -- "$@"; kill -KILL 0"#;
 
 /// A shell that waits for the launcher's end.
