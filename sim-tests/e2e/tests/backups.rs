@@ -175,14 +175,14 @@ fn rotation_spares_the_last_verified_backup_and_the_newest_whatever_the_clock_sa
         fs::write(&path, format!("#!/bin/sh\n{script}\n"))?;
         fs::set_permissions(path, fs::Permissions::from_mode(0o700))?;
     }
-    let night = |day: u32, said: &str, code: i32| -> Result<Vec<String>> {
+    let night_ending = |day: u32, said: &str, code: i32, succeeds: bool| -> Result<Vec<String>> {
         let status = Command::new(repository().join("deb/loop-hub/backup"))
             .arg(backups.path())
             .env("PATH", format!("{}:/usr/bin:/bin", programs.path().display()))
             .envs([("KEEP", "2"), ("SAID", said), ("CODE", &code.to_string())])
             .env("DAY", format!("2026-01-{day:02}T030000Z"))
             .status()?;
-        assert_eq!(status.success(), code == 0);
+        assert_eq!(status.success(), succeeds);
         let names =
             fs::read_dir(backups.path())?.flatten().map(|entry| entry.file_name().display().to_string());
         let mut days: Vec<_> =
@@ -190,6 +190,7 @@ fn rotation_spares_the_last_verified_backup_and_the_newest_whatever_the_clock_sa
         days.sort();
         Ok(days)
     };
+    let night = |day, said: &str, code| night_ending(day, said, code, code == 0);
     night(10, VERIFIED, 0)?;
     night(11, VERIFIED, 0)?;
     assert_eq!(night(12, "", 6)?, ["10", "11"], "it is incomplete");
@@ -197,6 +198,19 @@ fn rotation_spares_the_last_verified_backup_and_the_newest_whatever_the_clock_sa
     night(14, "", 0)?;
     assert_eq!(night(15, "", 0)?, ["11", "14", "15"], "the later ones are not verified");
     assert_eq!(night(1, VERIFIED, 0)?, ["01", "14", "15"], "the clock has gone back");
+
+    let of_group = |group: u64| format!("{VERIFIED}  \"group\": {group},\n");
+    night(16, &of_group(7), 0)?;
+    night(17, &of_group(7), 6)?;
+    for day in 18..20 {
+        night_ending(day, &of_group(8), 0, false)?;
+    }
+    assert_eq!(
+        night_ending(20, &of_group(8), 0, false)?,
+        ["16", "19", "20"],
+        "another server's backup stays"
+    );
+    assert!(backups.path().join("2026-01-17T030000Z.incomplete").exists());
     Ok(())
 }
 
