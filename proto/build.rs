@@ -89,6 +89,10 @@ const INTERNAL_METHODS: &[&str] = &[
     "select_images",
     "exchange_message_key",
     "decrypt_messages",
+    "diagnose",
+    "accept_problem",
+    "check_hubs",
+    "run_duty",
 ];
 
 /// Messages whose Rust types only our own crates use. They are not offered to other programs, so they can gain fields.
@@ -112,6 +116,20 @@ const INTERNAL: &[&str] = &[
     "PeersScrubbed",
     "AdoptSubscribers",
     "ForumSubscribers",
+    "Remind",
+    "Diagnosis",
+    "Problem",
+    "Remedy",
+    "RefusedRequest",
+    "DutyStatus",
+    "RunDutyRequest",
+    "RunDutyReply",
+    "DiagnoseRequest",
+    "DiagnoseReply",
+    "AcceptProblemRequest",
+    "AcceptProblemReply",
+    "CheckHubsRequest",
+    "CheckHubsReply",
 ];
 
 fn patch_added_methods(generated: &Path) -> Result<(), Box<dyn Error>> {
@@ -161,6 +179,11 @@ fn with_json(mut generator: Builder, descriptors: &FileDescriptorSet) -> Builder
             .message_attribute(&path, "#[serde(default, deny_unknown_fields)]")
             .enum_attribute(&path, r#"#[serde(rename_all = "snake_case")]"#);
     }
+    // The dashboard, `/readyz` and hubctl all print these as they are.
+    for message in messages("/problems.proto") {
+        let path = format!(".loop.p2p.v1.{}", message.name());
+        generator = generator.type_attribute(path, "#[derive(serde::Serialize)]");
+    }
     generator
 }
 
@@ -197,6 +220,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "peer",
         "hub",
         "projection",
+        "problems",
         "status",
         "overview",
         "accounts",

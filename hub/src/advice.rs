@@ -3,42 +3,56 @@
 
 use std::io;
 
-use loop_hub_recovery::advice::{OTHER_ENGINE, OTHER_HUB, cause, is_alone, remedy};
+use loop_hub_consensus::membership::OtherHub;
+use loop_hub_recovery::advice::{cause, is_alone, remedy};
 use loop_net::paths::{self, Need};
-use loop_raft_store::log_store::REPLACE;
+use loop_raft_store::log_store::{LogError, REPLACE};
 
-use crate::{config::HubConfig, error::HubError};
+use crate::{
+    config::{HubConfig, LogEngineKind},
+    error::HubError,
+};
 
 /// The same error, with advice that works here if it is about damage.
 pub fn fit(config: &HubConfig, error: HubError) -> HubError {
-    let advised = |text: String| {
-        // sled reports some damage as a failure of the disk, and a wrong digit makes the folder another hub's.
-        let may_be_damage = text.contains("cannot use sled") || text.contains(OTHER_HUB);
-        // Permissions can change, and a disk can go away, while the hub runs.
-        if (may_be_damage || text.contains(REPLACE))
-            && config.data_dir.symlink_metadata().is_ok()
-            && let Err(obstacle) = paths::HUB.check(&config.data_dir, Need::Write)
-        {
-            return Some(obstacle.to_string());
-        }
-
-        let is_alone = is_alone(&config.consensus());
-        let remedy = remedy(is_alone);
-        match text.contains(REPLACE) {
-            true if text.contains(OTHER_ENGINE) => Some(format!("{} with --log-engine", cause(&text))),
-            true if is_alone => Some(format!("{}. To repair that, {remedy}", cause(&text))),
-            false if may_be_damage => {
-                Some(format!("{text}. If that is not the cause, a file is damaged: {remedy}"))
-            }
-            _ => None,
-        }
-    };
+    // sled reports some damage as a failure of the disk.
+    let has_sled = config.log_engine == LogEngineKind::Sled;
     match error {
         HubError::Data { dir, error } => {
-            let error = advised(error.to_string()).map_or(error, io::Error::other);
-            HubError::Data { dir, error }
+            let inner = error.get_ref();
+            let of_log = inner.and_then(|inner| inner.downcast_ref::<LogError>());
+            let advice = if matches!(of_log, Some(LogError::OtherEngine { .. })) {
+                Some(format!("{} with --log-engine", cause(&error.to_string())))
+            } else {
+                // A wrong digit makes the folder another hub's.
+                let is_other_hub = inner.is_some_and(<dyn std::error::Error + Send + Sync>::is::<OtherHub>);
+                let has_sled_failed = has_sled && matches!(of_log, Some(LogError::Io { .. }));
+                advised(config, &error.to_string(), is_other_hub || has_sled_failed)
+            };
+            HubError::Data { dir, error: advice.map_or(error, io::Error::other) }
         }
-        HubError::Fatal(text) => HubError::Fatal(advised(text.clone()).unwrap_or(text)),
+        // Raft keeps only the text of its storage's error.
+        HubError::Fatal(text) => HubError::Fatal(advised(config, &text, has_sled).unwrap_or(text)),
         error => error,
+    }
+}
+
+/// Returns the text with other advice, or `None` if its own advice holds.
+fn advised(config: &HubConfig, text: &str, may_be_damage: bool) -> Option<String> {
+    let advises_replacement = text.contains(REPLACE);
+    // Permissions can change, and a disk can go away, while the hub runs.
+    if (may_be_damage || advises_replacement)
+        && config.data_dir.symlink_metadata().is_ok()
+        && let Err(obstacle) = paths::HUB.check(&config.data_dir, Need::Write)
+    {
+        return Some(obstacle.to_string());
+    }
+
+    let is_alone = is_alone(&config.consensus());
+    let remedy = remedy(is_alone);
+    if advises_replacement {
+        is_alone.then(|| format!("{}. To repair that, {remedy}", cause(text)))
+    } else {
+        may_be_damage.then(|| format!("{text}. If that is not the cause, a file is damaged: {remedy}"))
     }
 }

@@ -1,6 +1,7 @@
 //! The hub's program: reads the configuration, sets up logs and signals, runs the hub.
 
 mod group_file;
+mod started_file;
 
 use std::{
     fs::DirBuilder,
@@ -60,6 +61,10 @@ struct Cli {
     /// Check the configuration and exit
     #[arg(long)]
     check: bool,
+    /// A file outside the data folder that the hub writes when it starts. While it exists, the hub refuses to begin a new server
+    /// in an empty data folder, as after a disk was not mounted. This option has no place in the TOML file
+    #[arg(long, value_name = "FILE", env = "LOOP_HUB_STARTED_FILE")]
+    started_file: Option<PathBuf>,
     #[command(flatten)]
     options: Options,
     /// `config.json` of node-multi-server-chat. This hub then replaces the server that --id names, and serves
@@ -144,8 +149,17 @@ fn try_main() -> anyhow::Result<ExitCode> {
     if std::env::args_os().any(|argument| argument == "-h") {
         Cli::command().override_help(include_str!("../short-help.txt")).get_matches();
     }
-    let Cli { config: file, classic_config, id, log_format, options, print_config, check, command } =
-        settings::parse(Options::KEPT_EMPTY);
+    let Cli {
+        config: file,
+        classic_config,
+        id,
+        log_format,
+        options,
+        print_config,
+        check,
+        started_file,
+        command,
+    } = settings::parse(Options::KEPT_EMPTY);
     if command.is_none() {
         ignore_reload_signals().context("cannot listen to signals")?;
     }
@@ -157,7 +171,8 @@ fn try_main() -> anyhow::Result<ExitCode> {
         return recover(options, file.as_deref(), request);
     }
     let classic = classic_config.as_deref().zip(id.as_deref());
-    let config = read(options, file.as_deref(), classic, print_config || check || command.is_some());
+    let is_dry_run = print_config || check || command.is_some();
+    let config = read(options, file.as_deref(), classic, is_dry_run, started_file.as_deref());
     if let Some(Command::Doctor { json }) = command {
         let report = match &config {
             Ok(config) => look_after(config, file.as_deref())?,
@@ -180,6 +195,9 @@ fn try_main() -> anyhow::Result<ExitCode> {
     }
     recovery::check_has_log(&config)?;
     run::claim_format(&config.data_dir).map_err(|error| run::HubError::data(&config.data_dir, error))?;
+    if let Some(file) = &started_file {
+        started_file::note(file)?;
+    }
     let mut filter = loop_hub::wing_log_filter(&config.log);
     let mut format = if config.log_json { log_filter::LogFormat::Json } else { log_filter::LogFormat::Text };
     if let Some((file, id)) = classic.filter(|_| log_format.is_some()) {
@@ -251,7 +269,7 @@ fn recover(
     let lock = recovery::Lock::take(&dir)?;
     let has_new_secret = request.key_file.is_none() && group_file::replace_if_damaged(&options)?;
     let recovered =
-        recovery::recover(&read(options, None, None, true)?, request, Path::new(OWN_PROGRAM), &lock)?;
+        recovery::recover(&read(options, None, None, true, None)?, request, Path::new(OWN_PROGRAM), &lock)?;
     let nothing = if has_new_secret { "Only the group secret is lost" } else { "Nothing is lost" };
     print!("{}", recovered.report.replace("Nothing is lost", nothing));
     Ok(ExitCode::from(if recovered.has_losses || has_new_secret { RECOVERED_WITH_LOSSES } else { 0 }))
@@ -282,6 +300,7 @@ fn read(
     file: Option<&Path>,
     classic: Option<(&Path, &str)>,
     is_dry_run: bool,
+    started_file: Option<&Path>,
 ) -> anyhow::Result<HubConfig> {
     if let Some(path) = file {
         options = options.or(Options::from_file(path)?);
@@ -291,6 +310,9 @@ fn read(
         options = options.or(Options::from_classic(path, id, join_token)?);
     }
     let dir = data_dir(&options);
+    if let Some(file) = started_file {
+        started_file::check(file, &options)?;
+    }
     if !is_dry_run {
         check_folder(&dir)?;
         recovery::check_finished(&dir)?;

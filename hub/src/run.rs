@@ -68,6 +68,9 @@ const DRAIN_WITHIN: Duration = Duration::from_secs(3);
 /// The same for a hub that was removed. It hears of no more commits, so requests that wait for one must go to another hub.
 const DRAIN_REMOVED_WITHIN: Duration = Duration::from_millis(200);
 
+/// This and the other waits of a stop must fit into the 30 seconds that the package's unit allows.
+const FILES_CHECKED_WITHIN: Duration = Duration::from_secs(10);
+
 /// Runs a hub until `shutdown`, then takes it down gracefully. Boxed: as a public `async fn` it would have a whole hub compiled for this
 /// crate's unit tests, which start none.
 pub fn run(
@@ -111,7 +114,10 @@ async fn live(
             tracing::info!(hub = %hub_id, http = %http_listen, grpc = %grpc_listen, "serving");
             tracing::info!("Socket.IO is {}", welcome::socket_io(&hub.mesh.realtime));
             tokio::select! {
-                () = shutdown.cancelled() => Ok(()),
+                () = shutdown.cancelled() => {
+                    check_files_before_stop(&hub).await;
+                    Ok(())
+                }
                 fatal = watch_raft(&hub.raft) => Err(fatal),
                 why = hub.mesh.group.greetings().refused() => {
                     Err(HubError::data(&hub.config.data_dir, std::io::Error::other(why)))
@@ -153,6 +159,15 @@ async fn live(
         tracing::warn!(%error, "Raft did not end cleanly");
     }
     ended
+}
+
+/// Repairs a damaged snapshot or log from the state in memory, which is gone after the stop.
+async fn check_files_before_stop(hub: &Parts) {
+    match timeout(FILES_CHECKED_WITHIN, hub.log.duties().run_now(raft::OWN_FILES.name)).await {
+        Ok(Some(outcome)) if outcome.is_failing => tracing::error!("{}", outcome.error),
+        Ok(_) => {}
+        Err(_) => tracing::warn!("the hub stops before it has finished checking its snapshot and log"),
+    }
 }
 
 /// Waits for the servers to finish their open requests.
@@ -198,6 +213,7 @@ impl Parts {
             spawn(raft::elect_on_timeout(self.elections(), self.env.io.clone())),
             spawn(raft::succeed(self.elections())),
             spawn(self.scrubber.clone().run(self.config.hub_id.get(), self.raft.clone(), self.log.clone())),
+            spawn(self.scrubber.clone().check_files(self.raft.clone(), self.log.clone())),
             spawn(self.link_keeper().run()),
             spawn(tell_traffic(self.mesh.clone(), down.clone())),
             spawn(sizes::watch(self.env.clone(), self.log.clone(), self.held())),
@@ -232,7 +248,10 @@ impl Parts {
         duties.extend(
             key.map(|key| spawn(tls::keep_join_string(self.config.clone(), self.mesh.group.clone(), key))),
         );
-        duties.extend(self.renewal(https).map(|renewal| spawn(renewal.run())));
+        duties.extend(
+            self.renewal(https)
+                .map(|renewal| spawn(renewal.run_as_duty(self.log.clone(), self.raft.clone()))),
+        );
         duties
     }
 

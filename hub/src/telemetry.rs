@@ -30,6 +30,12 @@ const METRICS: &[(Kind, &str, &str)] = &[
         "loop_problems",
         "Problems that hubctl status reports at this hub, by urgency: urgent, not_urgent.",
     ),
+    (Gauge, "loop_problems_by_kind", "The same by kind and urgency. A kind appears when it first occurs."),
+    (
+        Gauge,
+        "loop_requests_failing",
+        "1 if some or all requests of this kind would fail now, by request: read, post, new_forum, conversation, image.",
+    ),
     (
         Gauge,
         "loop_certificate_expiry_timestamp_seconds",

@@ -196,7 +196,9 @@ pub fn status(
     let peer_id = identity.as_ref().and_then(|identity| identity.peer_id).map(PeerId::get);
     let joined = identity.as_ref().map_or(0, |identity| identity.joined_at_ms);
     let (runs, now_ms) = (is_in_use(dir)?, Io::real().net.now_ms());
-    let limits = Contribution::load(dir).disk_limits(runs, settings.config.limits);
+    let last_run = Contribution::load(dir);
+    let limits = last_run.disk_limits(runs, settings.config.limits);
+    let file_bytes_max = last_run.file_limit(runs, settings.config.content_bytes);
     let disk = disk_space(dir).map(|disk| (disk.free, limits.kept_free(disk.total)));
     let part = Part::read(dir, settings.monthly_bytes, max_age, runs, now_ms);
     let standing = Standing::load(dir).unwrap_or_default();
@@ -232,7 +234,7 @@ pub fn status(
         ("users", of_kept(|kept| kept.users.to_string())),
     ];
     let usage = [
-        ("space", space(standing.kept_bytes, limits.disk_bytes)),
+        ("space", space(standing.kept_bytes, limits.disk_bytes, file_bytes_max)),
         ("traffic", format!("{} received and {} sent today (UTC)", Size(received), Size(sent))),
         ("this month", part.month(now_ms)),
         ("disk", disk.map_or("unknown".to_owned(), |(free, kept_free)| left(free, kept_free))),
@@ -257,9 +259,13 @@ fn state(runs: bool, standing: &Standing, now_ms: u64) -> String {
 }
 
 /// What forums and files take of the disk, and what they may.
-fn space(bytes: u64, bytes_max: u64) -> String {
+fn space(bytes: u64, bytes_max: u64, file_bytes_max: u64) -> String {
+    let files = format!("images and files may take {} (--content-mib)", Size(file_bytes_max));
     match bytes_max {
-        0 => format!("{} used, without a limit (--max-disk)", Size(bytes)),
+        0 => format!("{} used; forums have no limit (--max-disk), and {files}", Size(bytes)),
+        _ if file_bytes_max < bytes_max => {
+            format!("{} used of {} (--max-disk); {files}", Size(bytes), Size(bytes_max))
+        }
         _ => format!("{} used of {} (--max-disk)", Size(bytes), Size(bytes_max)),
     }
 }

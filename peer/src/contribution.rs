@@ -37,6 +37,8 @@ pub struct Contribution {
     pub(crate) max_disk_bytes: Option<u64>,
     /// What the last run was told to keep free of the disk.
     pub(crate) min_free_bytes: Option<u64>,
+    /// What images and files could take in the last run.
+    pub(crate) max_file_bytes: Option<u64>,
     /// The last answer, encoded.
     pub(crate) review: Option<Vec<u8>>,
 }
@@ -59,6 +61,12 @@ impl Contribution {
             Some(disk_bytes) => Limits { disk_bytes, free_bytes: self.min_free_bytes, ..configured },
             None => configured,
         }
+    }
+
+    /// Returns the limit of images and files that is in force, by the same rule.
+    #[doc(hidden)]
+    pub fn file_limit(&self, runs: bool, configured: u64) -> u64 {
+        self.max_file_bytes.filter(|_| runs).unwrap_or(configured)
     }
 
     /// This month's traffic. A peer that `runs` has the limit with which it was started, and else the `configured` one counts.

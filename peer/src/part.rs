@@ -25,7 +25,8 @@ pub struct Part {
 impl Part {
     /// Asks the hubs, unless their last answer is at most `max_age` old.
     pub fn read(dir: &Path, monthly_bytes: u64, max_age: Duration, runs: bool, now_ms: u64) -> Self {
-        let (is_safe, switch_off) = review::switch_off(review::ask(dir, Request::Review, max_age).as_ref());
+        let (is_safe, switch_off) =
+            review::switch_off(dir, review::ask(dir, Request::Review, max_age).as_ref());
         // Only now, because the peer writes its totals with the answer.
         let given = Contribution::load(dir);
         let entries = fs::read_dir(dir.join("content")).into_iter().flatten().flatten();

@@ -73,12 +73,20 @@ pub fn ask(dir: &Path, request: Request, max_age: Duration) -> Result<v1::Review
     Err(unknown)
 }
 
-/// Whether it is safe to switch off now, and the same in words.
-pub fn switch_off(review: Result<&v1::Review, &Unknown>) -> (Option<bool>, String) {
+/// Returns why the hubs may still need the data folder `dir`, although they count on nothing in it.
+fn forgotten_data(dir: &Path) -> Option<&'static str> {
+    let why = "the folder `forgotten` may have the last copy of what the hubs have lost: the hubs' operator has to fetch it, or to run \
+               `hubctl archive discard`";
+    dir.join("forgotten").exists().then_some(why)
+}
+
+/// Whether it is safe to switch the peer of the data folder `dir` off now, and the same in words.
+pub fn switch_off(dir: &Path, review: Result<&v1::Review, &Unknown>) -> (Option<bool>, String) {
     match review.map(|review| review.sole) {
-        Ok(Some(sole)) if sole == v1::Dependents::default() => {
-            (Some(true), "safe: nothing depends on this peer alone".to_owned())
-        }
+        Ok(Some(sole)) if sole == v1::Dependents::default() => match forgotten_data(dir) {
+            Some(why) => (Some(false), format!("not now: {why}")),
+            None => (Some(true), "safe: nothing depends on this peer alone".to_owned()),
+        },
         Ok(Some(sole)) => {
             (Some(false), format!("not now: {} would be out of reach without this peer", listed(sole)))
         }
@@ -103,12 +111,8 @@ pub fn leaving(dir: &Path, review: &v1::Review) -> Option<(Stage, String)> {
     let (left, stuck) = (handover.left.unwrap_or_default(), handover.stuck.unwrap_or_default());
     // What is handed over may still depend on this peer, if its new holders have gone since.
     let left = if left == nothing { review.sole? } else { left };
-    Some(if left == nothing && dir.join("forgotten").exists() {
-        let remedy = "the hubs' operator has to fetch it, or to run `hubctl archive discard`";
-        (
-            Stage::Stuck,
-            format!("the folder `forgotten` may have the last copy of what the hubs have lost: {remedy}"),
-        )
+    Some(if let Some(why) = forgotten_data(dir).filter(|_| left == nothing) {
+        (Stage::Stuck, why.to_owned())
     } else if left == nothing {
         (Stage::Done, "everything is handed over".to_owned())
     } else if stuck != nothing {
@@ -175,7 +179,7 @@ pub fn leave(dir: &Path, waits: bool, out: &mut impl Write) -> anyhow::Result<St
             Stage::Stuck if is_hopeless || !waits => bail!(
                 "cannot finish: {text}.\nThe handover then goes on by itself, and this peer takes nothing new meanwhile. If you want to \
                  stay, ask the operator to run `hubctl peer resume`.\nTo switch off all the same is {}",
-                switch_off(Ok(&review)).1.replacen("not now", "not safe", 1)
+                switch_off(dir, Ok(&review)).1.replacen("not now", "not safe", 1)
             ),
             Stage::UnderWay if !waits => {
                 return Ok(format!(
@@ -228,16 +232,22 @@ mod tests {
 
     #[test]
     fn only_an_answer_without_dependents_is_safe() {
+        let dir = tempfile::tempdir().unwrap();
         for (sole, is_safe, words) in [
             (Some(of(0, 0, false)), Some(true), "safe: "),
             (Some(of(1, 2, true)), Some(false), "not now: 1 forum, 2 files and the encrypted archive would"),
             (Some(of(0, 0, true)), Some(false), "not now: the encrypted archive would"),
             (None, None, "unknown: "),
         ] {
-            let (found, text) = switch_off(Ok(&v1::Review { sole, ..Default::default() }));
+            let (found, text) = switch_off(dir.path(), Ok(&v1::Review { sole, ..Default::default() }));
             assert!(found == is_safe && text.starts_with(words), "{found:?} {text}");
         }
-        assert_eq!(switch_off(Err(&Unknown::OldHub)).0, None);
+        assert_eq!(switch_off(dir.path(), Err(&Unknown::OldHub)).0, None);
+
+        std::fs::create_dir(dir.path().join("forgotten")).unwrap();
+        let unneeded = v1::Review { sole: Some(of(0, 0, false)), ..Default::default() };
+        let (is_safe, text) = switch_off(dir.path(), Ok(&unneeded));
+        assert!(is_safe == Some(false) && text.contains("`forgotten`"), "{text}");
     }
 
     #[test]

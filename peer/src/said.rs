@@ -23,6 +23,8 @@ pub const NO_STREAM: &str = "no work stream";
 pub const NO_CONNECTION: &str = "no connection";
 /// It can keep nothing more.
 pub const DISK_FULL: &str = "the disk is full";
+/// Its database is gone, and the rows that it still has open cannot be saved. It begins with one of the [`TROUBLES`].
+pub(crate) const NO_DATABASE: &str = "no connection, because the database is gone from the data folder: make that folder writable, and give it room";
 /// It has used its monthly traffic.
 pub const PAUSED: &str = "paused";
 /// What is in its way, if one of these is in what it has said last.

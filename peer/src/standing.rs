@@ -156,10 +156,11 @@ impl Teller {
     }
 
     /// Writes down this run's limits, because `status` may be called without its options.
-    pub(crate) fn note_limits(&self, limits: &Limits) {
+    pub(crate) fn note_limits(&self, limits: &Limits, file_bytes_max: u64) {
         self.note(|given| {
             given.max_disk_bytes = Some(limits.disk_bytes);
             given.min_free_bytes = limits.free_bytes;
+            given.max_file_bytes = Some(file_bytes_max);
         });
         self.save();
     }

@@ -235,6 +235,14 @@ breakages! {
     PrivateTaskOpened = "private-task-opened",
     /// After a confinement has ended, volunteers get the forum before its private messages are encrypted.
     PlainCopyReleased = "plain-copy-released",
+    /// Status asks where a new forum could go without regard to confinement.
+    StatusIgnoresConfinement = "status-ignores-confinement",
+    /// Status asks the peers whether they would take something, and not the log.
+    StatusIgnoresQuotas = "status-ignores-quotas",
+    /// Status reports a refusal of images as soon as any peer is paused.
+    StatusCriesWolf = "status-cries-wolf",
+    /// The leader waits for ever for a follower that takes entries and never answers.
+    StalledStreamKept = "stalled-stream-kept",
 }
 
 impl Bug {

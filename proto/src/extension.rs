@@ -9,6 +9,9 @@ use crate::v1::{self, command::Body, extension::Command};
 
 const PREFIX: [u8; 16] = [0; 16];
 
+/// The feature level that [`Command::Remind`] needs.
+pub const REMINDERS_LEVEL: u32 = 31;
+
 /// Returns whether this command only carries another one.
 pub const fn is_carrier(change: &v1::ChangeSites) -> bool {
     change.scope.len() > PREFIX.len()
@@ -17,9 +20,11 @@ pub const fn is_carrier(change: &v1::ChangeSites) -> bool {
 impl Command {
     /// Packs this command for the log.
     pub fn into_body(self) -> Body {
+        // `level::needed` is a `const fn`, which cannot decode the scope. So the command that carries this one states the level.
+        let expected_version = if matches!(self, Self::Remind(_)) { REMINDERS_LEVEL.into() } else { 0 };
         let mut scope = PREFIX.to_vec();
         self.encode(&mut scope);
-        Body::ChangeSites(v1::ChangeSites { scope: scope.into(), ..Default::default() })
+        Body::ChangeSites(v1::ChangeSites { scope: scope.into(), expected_version, ..Default::default() })
     }
 
     /// Unpacks the command that `body` carries, if it carries one that this version knows.

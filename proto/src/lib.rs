@@ -26,6 +26,8 @@ pub mod peer_downloads;
 pub mod php_params;
 pub mod pieces;
 pub mod plugins;
+#[doc(hidden)]
+pub mod problems;
 pub mod rate_limit;
 pub mod refusal;
 pub mod session;

@@ -32,6 +32,7 @@ const LIES: (&str, &[&str]) = ("liars", &[ANSWERS]);
 const LOSS: (&str, &[&str]) = ("lost-hubs", &["the archive brings the server back"]);
 const PROMISE: (&str, &[&str]) = ("promises", &["what status promised is back"]);
 const RACE: (&str, &[&str]) = ("one-name", DRAFTS);
+const STATUS: (&str, &[&str]) = ("operators-orders", &["status says what visitors can do"]);
 const SNAPSHOTS: (&str, &[&str]) = ("from-snapshots", ONE_STATE);
 
 /// The story in which a bug shows soonest, and the rules that are there to notice it, as what is printed of a breach begins.
@@ -101,6 +102,10 @@ const fn expected(breakage: Bug) -> (&'static str, &'static [&'static str]) {
         Bug::JumpBelieved => ("wrong-clocks", &["nothing expires early"]),
         Bug::SeedUnchecked => ("rot", &["a bad copy never spreads"]),
         Bug::DamageLeft => ("rot", &["a bad copy is replaced while a good one is reachable"]),
+        Bug::StatusIgnoresConfinement | Bug::StatusIgnoresQuotas | Bug::StatusCriesWolf => STATUS,
+        Bug::StalledStreamKept => {
+            ("hung-follower", &["not the leader has purged the erased text within 90s"])
+        }
         Bug::FullForumClosed => ("empty-forums", &["only empty forums are closed"]),
     }
 }

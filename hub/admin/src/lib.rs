@@ -7,6 +7,7 @@ mod copies;
 mod error;
 mod forums;
 mod local_hub;
+mod problems;
 mod questions;
 mod reach;
 

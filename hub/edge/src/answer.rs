@@ -224,6 +224,7 @@ pub fn unserved(error: &CallError) -> Answer {
     };
     let mut answer = sentence(status, error.to_string());
     answer.headers_mut().insert(RETRY_AFTER, HeaderValue::from(error.retry_after_s()));
+    answer.headers_mut().insert("loop-reason", HeaderValue::from_static(error.reason()));
     answer
 }
 

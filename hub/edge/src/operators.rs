@@ -28,7 +28,10 @@ impl Probes {
     pub fn answer<B>(&self, request: &Request<B>) -> Option<Answer> {
         match request.uri().path() {
             "/healthz" => Some(answer::sentence(StatusCode::OK, "alive; this is the port for operators")),
-            "/readyz" => Some(readiness::report(&self.gateway.health(), request.headers())),
+            "/readyz" => {
+                let (report, diagnosis) = self.gateway.diagnose();
+                Some(readiness::report(&report, &diagnosis, request.headers()))
+            }
             "/metrics" => Some(answer::sentence(StatusCode::OK, self.metrics())),
             _ => None,
         }

@@ -41,10 +41,13 @@ pub struct Health<'a> {
     grace_ms: u64,
     problems: &'a [String],
     not_urgent: u64,
+    problem_details: &'a [v1::Problem],
+    refused: &'a [v1::RefusedRequest],
+    duties: &'a [v1::DutyStatus],
 }
 
-impl<'a> From<&'a v1::HealthReport> for Health<'a> {
-    fn from(report: &'a v1::HealthReport) -> Self {
+impl<'a> Health<'a> {
+    pub fn new(report: &'a v1::HealthReport, diagnosis: &'a v1::Diagnosis) -> Self {
         Self {
             ready: report.ready,
             quorum: report.quorum,
@@ -56,6 +59,9 @@ impl<'a> From<&'a v1::HealthReport> for Health<'a> {
             grace_ms: report.grace_ms,
             problems: &report.problems,
             not_urgent: report.not_urgent,
+            problem_details: &diagnosis.problems,
+            refused: &diagnosis.refused,
+            duties: &diagnosis.duties,
         }
     }
 }
@@ -66,9 +72,9 @@ pub fn status(report: &v1::HealthReport) -> Answer {
 }
 
 /// The same with all that is not well, either way.
-pub fn report(report: &v1::HealthReport, headers: &HeaderMap) -> Answer {
+pub fn report(report: &v1::HealthReport, diagnosis: &v1::Diagnosis, headers: &HeaderMap) -> Answer {
     match wants_json(headers) {
-        true => answer::json(code(report), json(report)),
+        true => answer::json(code(report), json(report, diagnosis)),
         false => answer::sentence(code(report), text(report)),
     }
 }
@@ -94,8 +100,9 @@ fn text(report: &v1::HealthReport) -> String {
     problems.fold(format!("{verdict}{but}{colon}"), |text, problem| text + &problem)
 }
 
-fn json(report: &v1::HealthReport) -> Vec<u8> {
-    let mut json = serde_json::to_vec(&Health::from(report)).expect("numbers and strings have a JSON form");
+fn json(report: &v1::HealthReport, diagnosis: &v1::Diagnosis) -> Vec<u8> {
+    let mut json =
+        serde_json::to_vec(&Health::new(report, diagnosis)).expect("numbers and strings have a JSON form");
     json.push(b'\n');
     json
 }
@@ -123,7 +130,10 @@ mod tests {
         };
         assert!(asks("application/json") && asks("text/html, application/json;q=0.9"));
         assert!(!asks("*/*") && !asks("text/html") && !wants_json(&HeaderMap::new()));
-        let value: serde_json::Value = serde_json::from_slice(&json(&report(false, &["a \"b\""]))).unwrap();
+        let report = report(false, &["a \"b\""]);
+        let diagnosis = v1::Diagnosis::of_sentences(&report);
+        let value: serde_json::Value = serde_json::from_slice(&json(&report, &diagnosis)).unwrap();
+        assert_eq!(value["problem_details"][0]["urgency"], "urgent");
         assert_eq!((&value["ready"], &value["forums"]), (&false.into(), &13.into()));
         assert_eq!(value["problems"][0], "a \"b\"");
     }

@@ -59,6 +59,14 @@ impl HubService for HubGrpc {
         Ok(Response::new(v1::ShareProblemsReply {}))
     }
 
+    async fn run_duty(
+        &self,
+        request: Request<v1::RunDutyRequest>,
+    ) -> Result<Response<v1::RunDutyReply>, Status> {
+        let reply = self.links.mesh.group.duties.run_now(&request.get_ref().name).await;
+        reply.map(Response::new).ok_or_else(|| Status::not_found("this hub does not run such a duty"))
+    }
+
     async fn propose(
         &self,
         request: Request<Streaming<v1::ToLeader>>,

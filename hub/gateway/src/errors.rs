@@ -47,6 +47,33 @@ pub enum CallError {
 }
 
 impl CallError {
+    /// Hubs of an early release would cut this message.
+    #[doc(hidden)]
+    pub const TOO_LONG_UNTIL_UPGRADE: Self = Self::NotNow(
+        "a message and its author's name can have 507 characters until all hubs of this server have been upgraded",
+    );
+
+    /// Returns one word for programs, as `forum.proto` lists them.
+    #[doc(hidden)]
+    pub fn reason(&self) -> &'static str {
+        match self {
+            Self::Overloaded => "OVERLOADED",
+            Self::NoLeader => "NO_LEADER",
+            Self::NoPeer => "NO_PEER",
+            Self::Timeout => "TIMEOUT",
+            Self::Pending => "PENDING",
+            Self::Indeterminate => "INDETERMINATE",
+            Self::TooManyTries(_) => "TOO_MANY_TRIES",
+            Self::TooFast(_) => "TOO_FAST",
+            Self::Upgrading => "UPGRADING",
+            Self::Full(_) => "FULL",
+            Self::DiskFull => "DISK_FULL",
+            Self::NotNow(_) if *self == Self::TOO_LONG_UNTIL_UPGRADE => "UPGRADING",
+            Self::NotNow(_) => "NOT_NOW",
+            Self::Denied(denial) => denial.reason(),
+        }
+    }
+
     /// When it is worth another try, seconds.
     pub const fn retry_after_s(&self) -> u64 {
         match self {

@@ -285,6 +285,14 @@ pub trait Gateway: Send + Sync + 'static {
     /// Whether a read and a write would be served now, and what an operator must know. Sets the gauges that say the same.
     fn health(&self) -> v1::HealthReport;
 
+    /// Returns the same report, and its problems as values.
+    #[doc(hidden)]
+    fn diagnose(&self) -> (v1::HealthReport, v1::Diagnosis) {
+        let report = self.health();
+        let diagnosis = v1::Diagnosis::of_sentences(&report);
+        (report, diagnosis)
+    }
+
     /// The origins whose pages may frame the chat of a forum with this name; empty: all.
     fn framing_origins(&self, _name: &[u8]) -> Vec<String> {
         Vec::new()

@@ -26,7 +26,14 @@ pub trait Setup: Send + Sync {
     /// Spends the code of a login link.
     fn redeem_login_link(&self, code: &str) -> Result<(), LinkError>;
 
-    fn overview(&self, health: &v1::HealthReport) -> v1::OverviewReply;
+    /// Returns the status, the overview and the problems of one moment.
+    fn diagnose(&self) -> BoxFuture<'_, v1::DiagnoseReply>;
+
+    /// Returns when a stall that has just begun is over, or has lasted long enough for visitors to notice it.
+    fn wait_out_stall(&self) -> BoxFuture<'_, ()>;
+
+    /// Returns what visitors could no longer do if a peer had this state. It changes nothing.
+    fn preview_peer_state(&self, peer: u32, state: v1::PeerState) -> BoxFuture<'_, Vec<v1::RefusedRequest>>;
 
     /// Takes a snapshot for the list of events. It leaves out the peers' figures, which are costly to count.
     fn snapshot(&self) -> Snapshot;

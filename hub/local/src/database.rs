@@ -11,6 +11,7 @@ use std::{
     time::Duration,
 };
 
+use loop_net::shell::shell_word;
 use percent_encoding::{NON_ALPHANUMERIC, percent_encode};
 use tempfile::TempDir;
 use tokio::{
@@ -24,7 +25,6 @@ use super::{
     files::failed,
     guard::Guard,
     process::Process,
-    shell_word,
 };
 
 const NAME: &str = "mariadb";

@@ -20,7 +20,6 @@ mod process;
 mod proxy;
 mod ready;
 mod replace;
-mod shell;
 mod trouble;
 
 pub use cluster::{LocalCluster, Member, Who};
@@ -33,6 +32,4 @@ pub use launch::Launch;
 pub use ports::free as free_ports;
 pub use process::{Signal, Stopped};
 pub use proxy::{DelayProxy, LinkProfile};
-#[doc(hidden)]
-pub use shell::shell_word;
 pub use trouble::{NotRunning, Trouble, WayBack};

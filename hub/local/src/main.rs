@@ -16,8 +16,8 @@ use std::{
 use clap::Parser;
 use loop_local::{
     Launch, LocalCluster, LocalConfig, LocalError, NotRunning, Port, Stopped, Trouble, Who, needs_migration,
-    shell_word,
 };
+use loop_net::shell::shell_word;
 use tokio::{
     signal::unix::{SignalKind, signal},
     time::{Instant, interval},

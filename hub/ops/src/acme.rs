@@ -13,11 +13,17 @@ use instant_acme::{
     Account, AuthorizationStatus, CertificateIdentifier, ChallengeType, Error, Identifier, Key, NewOrder,
     Order, OrderStatus, RetryPolicy,
 };
+use loop_hub_consensus::{
+    duties::{self, Duty, Failure, RunsOn, Work},
+    log::AgreedLog,
+    raft::HubRaftNode,
+};
 use loop_net::{
     io::Io,
     private_file,
     tls::{CertificateFiles, Https},
 };
+use loop_proto::problems::{Action, Urgency};
 use rcgen::{KeyPair, PKCS_ECDSA_P256_SHA256};
 use rustls::pki_types::{CertificateDer, PrivatePkcs8KeyDer, pem::PemObject};
 use tokio::{task::spawn_blocking, time::sleep};
@@ -42,6 +48,17 @@ const MINUTE: Duration = Duration::from_secs(60);
 const DAY: Duration = Duration::from_secs(86_400);
 /// The file with the account's key, beside the certificate's.
 const ACCOUNT_KEY: &str = "account.pem";
+/// This file, beside the certificate's, has the directory of the authority that has given it.
+const ISSUER_FILE: &str = "issued-by";
+
+const CERTIFICATE: Duty = Duty {
+    name: "certificate",
+    about: "renews the certificate for browsers",
+    runs_on: RunsOn::EveryHub,
+    every: LOOK_EVERY,
+    patience: Duration::from_secs(3600),
+    remedy: Action::ReadLog,
+};
 
 /// Keeps the certificate for browsers good.
 pub struct Renewal {
@@ -55,43 +72,100 @@ pub struct Renewal {
     pub io: Io,
 }
 
-impl Renewal {
-    /// Runs for as long as the hub does.
-    pub fn run(self) -> BoxFuture<'static, ()> {
-        // Boxed, so that the ACME client is compiled in this crate.
-        Box::pin(self.keep_current())
+/// The work of the duty [`CERTIFICATE`].
+struct Attempts<'a> {
+    renewal: &'a Renewal,
+    /// This is chosen once. A new choice at each check would favour the start of the authority's window.
+    permille: u64,
+    failures: u32,
+    pause: Duration,
+}
+
+impl<'a> Attempts<'a> {
+    fn new(renewal: &'a Renewal) -> Self {
+        Self { renewal, permille: renewal.io.random_below(1000) as u64, failures: 0, pause: Duration::ZERO }
     }
 
-    async fn keep_current(self) {
-        // Chosen once: a new choice at each check would favour the start of the authority's window.
-        let permille = self.io.random_below(1000) as u64;
-        let mut failures = 0;
-        loop {
-            let (checked, rate_limit) = match Client::new(self.io.clone()).await {
-                Ok(client) => (self.check(&client, permille).await, client.rate_limit()),
-                Err(error) => (Err(error), None),
-            };
-            let wait = match &checked {
-                Ok(wait) => *wait,
-                Err(error) => {
-                    let wait = backoff(failures, rate_limit);
-                    tracing::warn!(
-                        name = self.config.name, %error, again_in_s = wait.as_secs(),
-                        "browsers are shown the certificate from before, because no authority has given another one: it must reach this \
-                         hub at port 443 of its name"
-                    );
-                    wait
-                }
-            };
-            failures = if checked.is_ok() { 0 } else { failures + 1 };
-            sleep(wait).await;
-        }
+    async fn attempt(&mut self) -> Result<(), Failure> {
+        let renewal = self.renewal;
+        let (checked, rate_limit) = match Client::new(renewal.io.clone()).await {
+            Ok(client) => (renewal.check(&client, self.permille).await, client.rate_limit()),
+            Err(error) => (Err(error), None),
+        };
+        let error = match checked {
+            Ok(pause) => {
+                self.failures = 0;
+                self.pause = pause;
+                return Ok(());
+            }
+            Err(error) => error,
+        };
+
+        self.pause = backoff(self.failures, rate_limit);
+        self.failures += 1;
+        tracing::warn!(
+            name = renewal.config.name, %error, again_in_s = self.pause.as_secs(),
+            "browsers are shown the certificate from before, because no authority has given another one: it must reach this hub at port \
+             443 of its name"
+        );
+        let sentence = format!(
+            "the authority has given no new certificate ({error}): it must reach this hub at port 443 of its name. The hub tries again \
+             by itself, and at each start"
+        );
+        Err(Failure::alarm(Urgency::NotUrgent, sentence))
+    }
+}
+
+impl Work for Attempts<'_> {
+    fn pass(&mut self) -> BoxFuture<'_, Result<(), Failure>> {
+        Box::pin(self.attempt())
+    }
+
+    fn pause(&self) -> Option<Duration> {
+        Some(self.pause)
+    }
+}
+
+impl Renewal {
+    /// Runs for as long as the hub does, and tells no status how it fares.
+    pub fn run(self) -> BoxFuture<'static, ()> {
+        // Boxed, so that the ACME client is compiled in this crate.
+        Box::pin(async move {
+            let mut attempts = Attempts::new(&self);
+            loop {
+                // A failure is in the log.
+                let _ = attempts.pass().await;
+                sleep(attempts.pause).await;
+            }
+        })
+    }
+
+    /// Does the same as a duty of the hub.
+    #[doc(hidden)]
+    pub fn run_as_duty(self, log: AgreedLog, raft: HubRaftNode) -> BoxFuture<'static, ()> {
+        Box::pin(
+            async move { duties::run(&CERTIFICATE, &log, &raft, &|| Box::new(Attempts::new(&self))).await },
+        )
     }
 
     /// Renews the certificate if that is due. Returns the time until the next check.
     async fn check(&self, client: &Client, permille: u64) -> Result<Duration, Error> {
         let (files, name, now_s) = (self.files.clone(), self.config.name.clone(), self.io.now_ms() / 1000);
         let is_due = spawn_blocking(move || files.is_due(&name, now_s)).await.unwrap_or(false);
+        let path = self.files.key.with_file_name(ISSUER_FILE);
+        let directory = self.config.directory.clone();
+        let is_of_other = spawn_blocking(move || is_of_other_authority(&path, &directory))
+            .await
+            .map_err(other)?
+            .map_err(other)?;
+        if is_of_other {
+            tracing::info!(
+                "the certificate is from another authority than --acme-directory names, so a new one is ordered"
+            );
+            self.renew(client, None).await?;
+            return Ok(LOOK_EVERY);
+        }
+
         let info = self.renewal_info(client).await;
         let left_s = info.as_ref().map_or(u64::MAX, |info| info.renew_at(permille).saturating_sub(now_s));
         if is_due || left_s == 0 {
@@ -118,8 +192,10 @@ impl Renewal {
     async fn renew(&self, client: &Client, replaces: Option<CertificateIdentifier<'_>>) -> Result<(), Error> {
         let (certificate, key) = self.order(client, replaces).await?;
         let (files, https) = (self.files.clone(), self.https.clone());
+        let directory = self.config.directory.clone();
         let taken = spawn_blocking(move || {
             files.replace(&certificate, &key)?;
+            private_file::replace(&files.key.with_file_name(ISSUER_FILE), directory.as_bytes())?;
             https.look().map_err(io::Error::other)
         });
         taken.await.map_err(other)?.map_err(other)?;
@@ -186,6 +262,14 @@ impl Renewal {
 fn backoff(failures: u32, rate_limit: Option<Duration>) -> Duration {
     let own = if failures < 3 { MINUTE * 10_u32.pow(failures) } else { DAY };
     own.max(rate_limit.unwrap_or_default().min(7 * DAY))
+}
+
+/// Returns whether the certificate was ordered from another directory. One from before this was noted counts as this directory's.
+fn is_of_other_authority(issuer_file: &Path, directory: &str) -> io::Result<bool> {
+    match private_file::read(issuer_file)? {
+        Some(noted) => Ok(noted != directory),
+        None => private_file::replace(issuer_file, directory.as_bytes()).map(|()| false),
+    }
 }
 
 /// Reads the account's key. A new one is stored before any authority sees it.

@@ -2,12 +2,26 @@
 
 use std::{collections::BTreeMap, sync::atomic::AtomicU64, time::Duration};
 
+use loop_hub_consensus::duties::{Duty, RunsOn};
 use loop_proto::{
     ids::PeerId,
+    problems::Action,
     v1::{self, ArchiveCondition},
 };
 use parking_lot::Mutex;
 use tokio::time::Instant;
+
+/// About so much is lost with the hubs. Each segment costs a peer a file and four syncs.
+pub(crate) const TICK: Duration = Duration::from_secs(2);
+
+pub(crate) const ARCHIVE: Duty = Duty {
+    name: "archive",
+    about: "writes the archive to peers",
+    runs_on: RunsOn::Leader,
+    every: TICK,
+    patience: Duration::from_secs(600),
+    remedy: Action::CheckArchive,
+};
 
 /// A copy is behind if it has not been complete for so long. A recovery goes by the same time.
 const BEHIND_AFTER: Duration = loop_archive::CURRENT_FOR;

@@ -1,11 +1,17 @@
 //! How much is used of the limits that an operator must raise in time.
 
 use loop_net::sizes::ResourceUsage;
-use loop_proto::uploads::UPLOADS_MAX;
+use loop_proto::{
+    problems::{Action, Kind},
+    uploads::UPLOADS_MAX,
+    v1,
+};
 use loop_raft_store::machine::{HubState, level};
 
 /// From this share of a limit on, status and alerts warn.
 const WARN_PERCENT: u64 = 80;
+/// At these quotas, nobody can register or create a site. The dry runs of status find the other quotas that refuse visitors.
+const REFUSING: [&str; 2] = ["accounts", "sites"];
 
 /// Each limit under its name in the metrics, with its name in `hubctl bounds`; `None`: it cannot be raised.
 pub fn limits(state: &HubState) -> [(ResourceUsage, Option<&'static str>); 12] {
@@ -36,20 +42,45 @@ pub fn images_max(state: &HubState) -> u64 {
     }
 }
 
-/// A sentence for each limit that is nearly reached.
-pub fn warnings(state: &HubState) -> Vec<String> {
-    let nearly_full =
-        limits(state).into_iter().filter(|(usage, _)| usage.now * 100 >= usage.limit * WARN_PERCENT);
-    let warning = |(ResourceUsage { what, now, limit }, bound)| match bound {
-        Some(name) => format!(
-            "{now} of at most {limit} {name} are in use: `hubctl bounds set {name}=…` raises the limit"
-        ),
-        None => format!(
-            "{now} of {limit} {} are in use, and AtomJump has no larger ones: plan for a new group",
-            what.replace('_', " ")
-        ),
+/// Returns the problem of a quota at which visitors are refused.
+pub fn full_quota(name: &str) -> v1::Problem {
+    let effect = match name {
+        "accounts" => "nobody can register",
+        "sites" => "nobody can create a site",
+        _ => "visitors are refused",
     };
-    nearly_full.map(warning).collect()
+    let text = format!(
+        "the quota {name} is used up, so {effect}: `hubctl bounds show` has its value, and `hubctl bounds set {name}=…` raises it"
+    );
+    Kind::QuotaFull
+        .problem(text)
+        .about(name)
+        .with_remedy(Action::RaiseQuota, format!("hubctl bounds set {name}=VALUE"))
+}
+
+/// Returns a problem for each limit that is nearly reached, unless one of the `known` problems says that it is used up.
+pub fn problems(state: &HubState, known: &[v1::Problem]) -> Vec<v1::Problem> {
+    let is_known =
+        |name: &str| known.iter().any(|problem| problem.is(Kind::QuotaFull) && problem.subject == name);
+    let problem = |(ResourceUsage { what, now, limit }, bound)| match bound {
+        _ if now * 100 < limit * WARN_PERCENT => None,
+        Some(name) if is_known(name) => None,
+        Some(name) if now >= limit && REFUSING.contains(&name) => Some(full_quota(name)),
+        Some(name) => {
+            let text = format!(
+                "{now} of at most {limit} {name} are in use: `hubctl bounds set {name}=…` raises the limit"
+            );
+            Some(Kind::QuotaLow.problem(text).about(name))
+        }
+        None => {
+            let ids = what.replace('_', " ");
+            let text = format!(
+                "{now} of {limit} {ids} are in use, and AtomJump has no larger ones: plan for a new group"
+            );
+            Some(Kind::QuotaLow.problem(text).about(what).with_remedy(Action::MoveServer, "hubctl ids"))
+        }
+    };
+    limits(state).into_iter().filter_map(problem).collect()
 }
 
 #[cfg(test)]
@@ -63,7 +94,7 @@ mod tests {
         let with_next = |message_id_first| {
             HubState::new(Bounds { message_id_first, message_id_max: 1000, ..Bounds::STANDARD })
         };
-        assert_eq!(warnings(&with_next(800)), [""; 0]);
-        assert!(warnings(&with_next(801))[0].starts_with("800 of 1000 message ids"));
+        assert_eq!(problems(&with_next(800), &[]), []);
+        assert!(problems(&with_next(801), &[])[0].text.starts_with("800 of 1000 message ids"));
     }
 }

@@ -268,6 +268,11 @@ impl Gateway for HubGateway {
         self.health.recent_report()
     }
 
+    fn diagnose(&self) -> (v1::HealthReport, v1::Diagnosis) {
+        let report = self.health.recent_diagnosis();
+        (report.health, report.diagnosis)
+    }
+
     fn framing_origins(&self, name: &[u8]) -> Vec<String> {
         Sites(self.calls.clone()).origins(name)
     }

@@ -1,43 +1,35 @@
-//! What operators are told of what a hub uses and does not see to itself: its database, its mail server, push services, its certificate for browsers.
+//! Finds the problems of services that a hub uses: its certificate for browsers, and its database.
 
 use std::sync::Arc;
 
-use loop_hub_chat::{mail::Mailer, webhooks::PushHealth};
-use loop_hub_consensus::log::AgreedLog;
-use loop_hub_ops::{doctor::lifetime_left, health::Beside};
+use loop_hub_ops::doctor::lifetime_left;
 use loop_hub_projection::Projection;
 use loop_net::{
     doctor::{Line, Verdict},
     io::Io,
     tls::Https,
 };
+use loop_proto::{problems::Kind, v1};
 use metrics::gauge;
-use parking_lot::Mutex;
-use tokio::time::Instant;
 
 use crate::config::HubConfig;
 
-/// Says what is not well in these.
+/// Returns the function that finds them.
 pub fn beside(
     io: Io,
     https: Option<Https>,
     config: &HubConfig,
-    log: AgreedLog,
-    mailer: Option<Arc<Mailer>>,
     projection: Option<Arc<Projection>>,
-) -> Beside {
+) -> impl Fn() -> Vec<v1::Problem> + use<> {
     // With ACME, an authority gives the certificate.
     let is_given = config.https.acme.is_some();
-    let public_url = config.public_url();
-    let push = Mutex::new(PushHealth::default());
-    Box::new(move || {
+    let hub = config.hub_id;
+    move || {
         let https = https.as_ref().and_then(|https| certificate(https, is_given, io.now_ms() / 1000));
-        let mail = mailer.as_ref().and_then(|mailer| mailer.problem());
         let projection = projection.as_ref().and_then(|projection| projection.problem());
-        let sites = log.read(|state| state.sites().clone());
-        let push = push.lock().problem(&sites, &public_url, Instant::now());
-        [https, mail, push, projection].into_iter().flatten().collect()
-    })
+        let found = [(Kind::Certificate, https), (Kind::Projection, projection)];
+        found.into_iter().filter_map(|(kind, text)| Some(kind.problem(text?).about(hub))).collect()
+    }
 }
 
 /// What browsers have against the certificate that they are shown, or will have soon. Sets the gauge of its expiry.

@@ -117,18 +117,30 @@ pub(super) async fn open(
     let log = AgreedLog::new(state, proposer, freshness, mesh.group.clone(), io.clone());
     let windows = windows(cache, &mesh, &log, &io, &fleet);
     let people = People::new(&config, &env, &raft, &log, &windows, &shutdown);
-    let beside = beside(io, https, &config, log.clone(), people.mailer.clone(), projection.clone());
-    let health =
-        Health::new(consensus.clone(), fleet.clone(), log.clone(), mesh.clone(), raft.clone(), beside);
+    if let Some(machine) = io.machine() {
+        mesh.presence.machines.set_own(machine);
+    }
+    let placement = Arc::new(Placement::new(fleet.policy.clone(), log.clone(), mesh.presence.clone()));
+    let content = Content::new(mesh.clone(), io.clone(), log.clone());
+    let health = Health::new(
+        consensus.clone(),
+        fleet.clone(),
+        log.clone(),
+        mesh.clone(),
+        raft.clone(),
+        Box::new(Vec::new),
+    );
+    health.watch_services(beside(io, https, &config, projection.clone()));
+    health.watch_admission(placement.clone(), content.clone());
     watch_resources(&health, &config, &env, windows.clone());
     let devices = mounts::directory(&config, &env.io, &mesh, &log, &shutdown);
     Ok(Parts {
-        placement: Arc::new(Placement::new(fleet.policy.clone(), log.clone(), mesh.presence.clone())),
+        placement,
         assist: mounts::hall(&config, &mesh, &log, &windows),
         device_papers: DevicePapers::open(devices.clone(), &config.data_dir, shutdown.clone()),
         devices,
         limits: Arc::new(Limits::new(config.limits)),
-        content: Content::new(mesh.clone(), env.io.clone(), log.clone()),
+        content,
         allowance: Arc::default(),
         bundled: BundledPackage::find(),
         transfer: transfer(&log, &mesh, &shutdown),
@@ -178,6 +190,9 @@ fn watch_resources(health: &Health, config: &HubConfig, env: &Environment, windo
     let is_alone = env.sink() == Sink::Thread;
     let open_files = getrlimit(Resource::Nofile).current.filter(|_| is_alone);
     health.set_connections_remedy(config.connections.remedy(open_files));
+    if let Some(measure) = env.memory_meter() {
+        health.watch_memory_meter(measure);
+    }
     health.watch_memory(
         config.memory.bytes(),
         move || windows.bytes() as u64,

@@ -126,15 +126,20 @@ async fn a_hub_has_an_authority_give_it_a_certificate_for_its_name() {
     let folder = tempfile::tempdir().unwrap();
     let [api, http] = [free_port().await, free_port().await];
     let _authority = start_authority(folder.path(), api, http).await;
-    let _hub = start_hub(folder.path(), http, &format!("https://localhost:{}/dir", api.port())).await;
+    let directory = format!("https://localhost:{}/dir", api.port());
+    let mut hub = start_hub(folder.path(), http, &format!("{directory}?staging")).await;
     // It is there when the hub starts again.
-    stored(folder.path(), "").await;
-    let http = http.to_string();
+    let first = stored(folder.path(), "").await;
     eventually(|| async {
-        let shown = shown(&http).await;
+        let shown = shown(&http.to_string()).await;
         if shown.contains("Pebble Intermediate CA") { Ok(()) } else { Err(shown) }
     })
     .await;
+
+    // The certificate is still valid, but of another directory.
+    hub.kill().await.unwrap();
+    let _hub = start_hub(folder.path(), http, &directory).await;
+    stored(folder.path(), &first).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -168,6 +173,8 @@ async fn a_hub_renews_early_when_ari_says_so_and_keeps_its_account() {
     eventually(|| async { TcpStream::connect(files).await.map(drop).map_err(|error| error.to_string()) })
         .await;
 
+    // A change of the directory would cause a renewal by itself.
+    fs::write(folder.join("data/certificate/issued-by"), format!("{base}/dir")).unwrap();
     let _hub = start_hub(folder, http, &format!("{base}/dir")).await;
     stored(folder, &first).await;
     let log = fs::read_to_string(folder.join("authority.log")).unwrap();

@@ -23,7 +23,13 @@
  *
  * @typedef {{ state: 'ok' | 'warning' | 'down', working: string, is_safe: boolean, loss: string, next_step: string,
  *   next: string, sites: number, volunteers: number, volunteers_connected: number, encryption?: string[], has_downloads: boolean,
- *   volunteers_read: string, public_url: string }} Overview
+ *   volunteers_read: string, public_url: string, new_server: string }} Overview
+ *
+ * @typedef {{ kind: string, urgency: string, subject: string, text: string,
+ *   remedy: { action: string, command: string, peer: number } | null }} Problem
+ *
+ * @typedef {{ name: string, about: string, hub: number, state: string, success_age_ms: number | null, last_error: string,
+ *   error_age_ms: number | null }} Duty
  *
  * @typedef {{ peer: number, condition: string, at_ms: number | null, bytes: number, failure: string }} ArchiveCopy
  *
@@ -54,7 +60,8 @@
  * @property {number} sessions
  * @property {number | null} backup_age_ms
  * @property {Overview} overview
- * @property {{ ready: boolean, quorum: boolean, problems: string[] } | null} health
+ * @property {{ ready: boolean, quorum: boolean, problems: string[], problem_details: Problem[], refused: object[],
+ *   duties: Duty[] } | null} health
  * @property {{ on: boolean, copies: ArchiveCopy[] }} archive
  * @property {{ id: number, at_ms: number, level: 'good' | 'info' | 'warning', text: string }[]} events
  * @property {Storage | null} storage

@@ -8,7 +8,7 @@ use loop_net::{
     tls::Insecure,
 };
 use loop_proto::{
-    credentials::{VERSION, with_join_token, with_peer},
+    credentials::{self, VERSION, with_join_token, with_peer},
     ids::{HubId, PeerId},
     limits::PEER_HEARTBEAT_MS,
     v1::{self, hub_to_peer, peer_service_client::PeerServiceClient, peer_to_hub},
@@ -244,11 +244,20 @@ impl Link {
     }
 
     /// Opens the work stream: Hello, Welcome.
-    pub async fn work(&mut self, me: Me, hello: v1::Hello) -> Result<WorkStream, LinkError> {
+    pub async fn work(
+        &mut self,
+        me: Me,
+        machine: Option<u64>,
+        hello: v1::Hello,
+    ) -> Result<WorkStream, LinkError> {
         let (outbox, outbound) = Outbox::new();
         // Before the call: a hub may wait for it before it answers the call at all.
         let _ = outbox.send(peer_to_hub::Kind::Hello(hello)).await;
-        let mut inbound = answered(self.client.work(me.says(outbound))).await?;
+        let mut request = me.says(outbound);
+        if let Some(machine) = machine {
+            request.metadata_mut().insert(credentials::MACHINE, machine.into());
+        }
+        let mut inbound = answered(self.client.work(request)).await?;
         let first = timeout(ANSWER_WITHIN, inbound.message()).await.map_err(|_| LinkError::Silent)?;
         let welcome = match first.map_err(LinkError::Refused)?.and_then(|message| message.kind) {
             Some(hub_to_peer::Kind::Welcome(welcome)) => welcome,
@@ -264,6 +273,13 @@ impl Link {
             return Err(LinkError::Malformed(format!("a heartbeat of {} ms", welcome.heartbeat_ms)));
         }
         Ok(WorkStream { inbound, outbox, welcome, hub, pulse: self.pulse.clone() })
+    }
+
+    /// Tells the hub that this peer's database is gone. Hubs of all releases refuse the call, because it has no greeting.
+    pub async fn report_lost_database(&mut self, me: Me) {
+        let mut request = me.says(futures::stream::empty());
+        request.metadata_mut().insert(credentials::NO_DATABASE, 1_u32.into());
+        let _ = answered(self.client.work(request)).await;
     }
 
     /// Calls as a peer does, and gives the hub nothing to do and nothing to keep.

@@ -41,7 +41,11 @@ mod timers;
 mod warming;
 mod work;
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeSet,
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
 
 use loop_net::{seldom::Seldom, traces::Traces};
 use loop_proto::{ids::PeerId, v1};
@@ -73,7 +77,7 @@ use driver::{DriveError, Driver};
 pub use forgotten::set_archive_aside;
 use giving::CheckpointExport;
 use hubs::Hubs;
-use link::{Link, LinkError, Reached, WorkStream};
+use link::{Link, LinkError, Me, Reached, WorkStream};
 use mark::Mark;
 use parts::Folder;
 use peer::Peer;
@@ -95,6 +99,8 @@ const REFUSED_MAX: u32 = 3;
 /// A stream that lived this long works, even if no record came.
 const LIVED: Duration = Duration::from_secs(10);
 const POLL_EVERY: Duration = Duration::from_secs(5);
+/// A peer without a database tells one hub after the other so often. Hubs remember it for eight minutes.
+const LOSS_REPORTED_EVERY: Duration = Duration::from_secs(10);
 /// Polls between two attempts at a work stream.
 const POLLS_PER_ATTEMPT: u32 = 6;
 /// For whoever reads in the log that no hub can be worked with.
@@ -130,7 +136,7 @@ impl Session {
         let run_id = rng.random::<u64>().max(1);
         let plain = io.net.clone();
         let teller = Arc::new(Teller::with_limit(&config.data_dir, &plain, monthly_bytes));
-        teller.note_limits(&config.limits);
+        teller.note_limits(&config.limits, config.content_bytes);
         let io = secured(Io { net: teller.counting(io.net), ..io }, &config);
         Self { config, io, plain, hubs, said: Seldom::default(), teller, run_id, shutdown }
     }
@@ -163,11 +169,17 @@ impl Session {
                 self.shutdown.run_until_cancelled(self.teller.pause()).await;
                 continue;
             }
-            if peer.backend.is_saturated() {
+            // A full disk is one reason why a lost database cannot be saved, and the hubs must still hear of that.
+            let lacks_database = peer.lacks_database.load(Ordering::Relaxed);
+            if peer.backend.is_saturated() && !lacks_database {
                 self.sleep(ROOM_EVERY).await;
                 continue;
             }
             let hub = self.hubs.take();
+            if lacks_database {
+                self.shutdown.run_until_cancelled(self.report_lost_database(peer.transfer.me(), &hub)).await;
+                continue;
+            }
             let went = self.connection(peer, &hub, broken).await?;
             (early_breaks, refused) = match went {
                 Went::Early => (early_breaks + 1, 0),
@@ -185,6 +197,15 @@ impl Session {
             self.sleep(pause).await;
         }
         Ok(())
+    }
+
+    /// Tells a hub why this peer stays away, and then pauses.
+    async fn report_lost_database(&self, me: Me, hub: &HubAddr) {
+        self.teller.parted(said::NO_DATABASE);
+        if let Ok(mut link) = Link::dial(&self.io, hub).await {
+            link.report_lost_database(me).await;
+        }
+        tokio::time::sleep(LOSS_REPORTED_EVERY).await;
     }
 
     fn assemble(
@@ -224,7 +245,7 @@ impl Session {
         });
         let watch = Arc::clone(&transfer.space).watch(blocking);
         transfer.jobs.spawn(transfer.ending.clone().run_until_cancelled_owned(watch));
-        disk_check::start(&transfer, reader.content().clone(), broken.clone());
+        let lacks_database = disk_check::start(&transfer, reader.content().clone(), broken.clone());
         let (seeding, reports) = Seeding::new(Arc::clone(&transfer), broken);
         let signs = Arc::clone(&signer);
         let traces = Traces::start(self.config.traces.as_ref(), "loop-peer", me, &self.plain);
@@ -251,6 +272,7 @@ impl Session {
             mark: Mark::within(&self.config.data_dir),
             has_answered: false,
             has_lost: false,
+            lacks_database,
         };
         start_over::clean(&peer).map_err(PeerError::Checkpoints)?;
         Ok(peer)
@@ -368,7 +390,7 @@ impl Session {
         let cursor = hello.cursor;
         let opening = async {
             let mut link = Link::dial(&self.io, hub).await?;
-            Ok::<_, LinkError>(link.work(peer.transfer.me(), hello).await)
+            Ok::<_, LinkError>(link.work(peer.transfer.me(), self.io.net.machine(), hello).await)
         };
         let shutdown = self.shutdown.clone();
         let opened = tokio::select! {

@@ -1,6 +1,6 @@
 //! What of a peer outlives its connections.
 
-use std::sync::Arc;
+use std::sync::{Arc, atomic::AtomicBool};
 
 use loop_net::signed::Signer;
 use loop_proto::{ids::ForumId, v1};
@@ -58,4 +58,6 @@ pub struct Peer {
     pub has_answered: bool,
     /// Whether this process has found that a copy the hubs count on is not here.
     pub has_lost: bool,
+    /// This is set while the database is gone from the folder. The peer stays away from the hubs then, so that they count no copy here.
+    pub lacks_database: Arc<AtomicBool>,
 }

@@ -1,7 +1,11 @@
 //! One work stream, from the greeting to its end: a single loop that owns the driver and selects over the hub,
 //! the clock and the disk. Never dials and never decides what to do after the end.
 
-use std::{io, sync::Arc, time::Duration};
+use std::{
+    io,
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
 
 use bytes::Bytes;
 use loop_net::{pulse::Pulse, signed};
@@ -36,7 +40,7 @@ use crate::{
     backend::Digest,
     config::HubAddr,
     replica::{Input, Violation},
-    said::DISK_FULL,
+    said::{DISK_FULL, NO_DATABASE},
 };
 
 /// How long the hub is given, on shutdown, to take what is on its way to it.
@@ -182,6 +186,9 @@ impl<'a> Worker<'a> {
             }
             if self.peer.teller.must_pause() {
                 return Ended::Paused;
+            }
+            if self.peer.lacks_database.load(Ordering::Relaxed) {
+                return Ended::Broken(NO_DATABASE.to_owned());
             }
         }
     }

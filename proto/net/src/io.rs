@@ -72,6 +72,7 @@ pub struct Io {
     wall_clock_ms: Arc<dyn Fn() -> u64 + Send + Sync>,
     rng: Arc<Mutex<StdRng>>,
     refusals: Refusals,
+    machine: Option<u64>,
 }
 
 impl Io {
@@ -82,7 +83,14 @@ impl Io {
         wall_clock_ms: Arc<dyn Fn() -> u64 + Send + Sync>,
         rng: StdRng,
     ) -> Self {
-        Self { bind, dial, wall_clock_ms, rng: Arc::new(Mutex::new(rng)), refusals: Refusals::default() }
+        Self {
+            bind,
+            dial,
+            wall_clock_ms,
+            rng: Arc::new(Mutex::new(rng)),
+            refusals: Refusals::default(),
+            machine: None,
+        }
     }
 
     /// The machine's own sockets, clock and entropy.
@@ -102,7 +110,9 @@ impl Io {
         };
         let wall_clock_ms =
             || millis(SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default());
-        Self::new(Arc::new(bind), Arc::new(dial), Arc::new(wall_clock_ms), StdRng::from_rng(&mut rand::rng()))
+        let rng = StdRng::from_rng(&mut rand::rng());
+        let io = Self::new(Arc::new(bind), Arc::new(dial), Arc::new(wall_clock_ms), rng);
+        Self { machine: crate::machine::own(), ..io }
     }
 
     /// The same outside with another way to connect.
@@ -114,6 +124,12 @@ impl Io {
     #[doc(hidden)]
     pub const fn refusals(&self) -> &Refusals {
         &self.refusals
+    }
+
+    /// Returns the id that all processes on this machine share, if it is known.
+    #[doc(hidden)]
+    pub const fn machine(&self) -> Option<u64> {
+        self.machine
     }
 
     /// Binds a listening socket.

@@ -15,6 +15,7 @@ pub mod group_secret;
 pub mod io;
 pub mod join_code;
 pub mod log_filter;
+mod machine;
 pub mod mysql;
 pub mod passes;
 #[doc(hidden)]
@@ -33,6 +34,8 @@ pub mod secret;
 pub mod seldom;
 pub mod server;
 pub mod settings;
+#[doc(hidden)]
+pub mod shell;
 #[doc(hidden)]
 pub mod signals;
 pub mod signed;

@@ -13,7 +13,7 @@ use std::{
     io,
     path::Path,
     sync::{
-        Arc,
+        Arc, Weak,
         atomic::{AtomicBool, Ordering},
     },
     time::Duration,
@@ -277,6 +277,12 @@ impl Restored {
         self.inbox.clone()
     }
 
+    /// Returns the means to check the snapshot's file while the hub runs.
+    #[doc(hidden)]
+    pub fn snapshot_check(&self) -> SnapshotCheck {
+        SnapshotCheck { file: Arc::downgrade(&self.snapshots), work: self.work }
+    }
+
     /// The machine that continues from this state, and reports to `sink`.
     pub fn into_machine(self, sink: Arc<dyn ApplySink>) -> StateMachine {
         let Self { reader, is_snapshot_wanted, applied, snapshots, inbox, work, known } = self;
@@ -293,6 +299,28 @@ impl Restored {
             known,
             room,
         }
+    }
+}
+
+/// Checks the file of the newest snapshot. It keeps nothing open.
+#[doc(hidden)]
+#[derive(Clone)]
+pub struct SnapshotCheck {
+    file: Weak<SnapshotFile>,
+    work: Sink,
+}
+
+impl SnapshotCheck {
+    /// Fails if the hub could not start from the file.
+    pub async fn verify(&self) -> io::Result<()> {
+        let Some(file) = self.file.upgrade() else { return Ok(()) };
+        self.work.run(move || file.verify()).await?
+    }
+
+    /// Fails if a new snapshot could not be written. Raft would stop the hub for that.
+    pub async fn try_writing(&self) -> io::Result<()> {
+        let Some(file) = self.file.upgrade() else { return Ok(()) };
+        self.work.run(move || file.try_writing()).await?
     }
 }
 

@@ -31,6 +31,8 @@ pub(super) const SUFFIX: &str = ".snapshot";
 const MAGIC: &[u8; 8] = b"LOOPSNP\x01";
 /// Magic, length and checksum of the meta.
 const HEAD_BYTES: usize = 16;
+/// A check holds so many bytes of the file in memory.
+const VERIFIED_AT_ONCE: usize = 256 << 10;
 
 /// The file, and how far what is in it reaches.
 pub(super) struct SnapshotFile {
@@ -115,6 +117,31 @@ impl SnapshotFile {
     fn set_current(&self, snapshot: Snapshot) {
         let before = self.current.lock().replace(snapshot);
         drop(before);
+    }
+
+    /// Reads the file as the next start would, and compares it with its checksum.
+    pub fn verify(&self) -> io::Result<()> {
+        let found = {
+            let _turn = self.turn.lock();
+            if self.current().is_none() {
+                return Ok(());
+            }
+            self.read()?.snapshot
+        };
+        let mut hasher = crc32fast::Hasher::new();
+        for offset in (0..found.size()).step_by(VERIFIED_AT_ONCE) {
+            hasher.update(&found.read(offset, VERIFIED_AT_ONCE)?);
+        }
+        if hasher.finalize() == found.crc32() {
+            Ok(())
+        } else {
+            Err(self.unusable("its checksum does not match"))
+        }
+    }
+
+    /// Fails if the folder takes no new file.
+    pub fn try_writing(&self) -> io::Result<()> {
+        TempFile::create(self.dir.clone(), format!("probe{SUFFIX}")).map(drop)
     }
 
     /// The one on disk.
@@ -241,14 +268,13 @@ mod tests {
                 let message = opened.err().unwrap().to_string();
                 assert!(message.contains(NAME) && message.contains("aside"), "byte {at}: {message}");
             } else {
-                // Whoever reads the data finds out.
-                drop(opened);
+                assert!(opened.unwrap().verify().is_err(), "byte {at}");
             }
             std::fs::write(&path, &whole[..at]).unwrap();
             assert!(open(temp.path()).is_err(), "cut at {at}");
         }
         std::fs::write(&path, whole).unwrap();
-        open(temp.path()).unwrap();
+        open(temp.path()).unwrap().verify().unwrap();
     }
 
     /// A file that notes, when it is let go, whether commands could be applied meanwhile.

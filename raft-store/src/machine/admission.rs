@@ -103,11 +103,7 @@ impl<'a> Applicant<'a> {
         {
             return Err(Denial::InboxFull);
         }
-        // Otherwise the oldest one leaves the inbox, and stays in its forum.
-        if sender.to_staff
-            && !state.has_room_in(scope, Kind::Private, 0)
-            && state.sites.usage(scope, Kind::Private).0 == 0
-        {
+        if sender.to_staff && !state.has_room_for_message_to_staff(scope) {
             return Err(Denial::InboxFull);
         }
         match sender.has_proof || !self.is_newcomer() || state.spend(scope, user, now).is_some() {
@@ -246,6 +242,11 @@ impl HubState {
             true => all_max / 8 * 7,
         };
         count < count_max && used + bytes <= bytes_max && self.sites.bytes() + bytes <= share
+    }
+
+    /// Returns whether a site's inbox takes a private message. If it is full, the oldest one leaves it, and stays in its forum.
+    pub(super) fn has_room_for_message_to_staff(&self, scope: Scope) -> bool {
+        self.has_room_in(scope, Kind::Private, 0) || self.sites.usage(scope, Kind::Private).0 > 0
     }
 
     /// Whether a site can hold another message from this address.

@@ -33,6 +33,7 @@ use super::{
     receipts::SeenAnswer,
     recent_changes::{RecentChanges, RowChange},
     record::{Assignment, FactsBody, Record, RecordBody, TaskBody},
+    reminders::Reminders,
     replica::Replica,
     row_forms::EncryptedRows,
     sessions::{Session, SessionKey},
@@ -123,6 +124,8 @@ pub(super) enum Change {
     Erasure(ErasureChange),
     /// Volunteers must scrub old rows from their files, or have done so.
     OldPlaintextSet(OldPlaintext),
+    /// Status has something more or less to remember.
+    RemindersSet(Reminders),
     /// Those of a forum's `rows` that were plain at record `as_of` have been stored again, encrypted.
     ForumEncrypted { forum: ForumId, rows: EncryptedRows, as_of: u64 },
     /// A cluster that has not encrypted anything takes the key of the one that it restores.
@@ -219,6 +222,7 @@ pub(super) fn evolve(state: &mut HubState, change: Change, events: &mut Vec<Even
         Change::SiteEntryRemoved(key) => state.sites.remove(&key),
         Change::Erasure(change) => erasure::evolve(state, change),
         Change::OldPlaintextSet(left) => state.old_plaintext = left,
+        Change::RemindersSet(reminders) => state.reminders = reminders,
         Change::ForumEncrypted { forum, rows, as_of } => encryption::finish_pass(state, forum, rows, as_of),
         Change::MessageKeyAdopted(key) => state.message_key = Some(key),
         Change::SubscribersAdopted { forum, list } => subscribers::adopt(state, forum, list),

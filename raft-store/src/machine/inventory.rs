@@ -51,7 +51,7 @@ impl HubState {
             // Only numbers, which must outlast an erasure.
             tombstones | forums => [],
             bounds | founded | level | now | skew_ms | clock | next_message | next_user | directory_newest | durable_watermark => [],
-            peers | invitations | old_plaintext | join_codes | manifest | message_key => [],
+            peers | invitations | old_plaintext | reminders | join_codes | manifest | message_key => [],
         }
     }
 }

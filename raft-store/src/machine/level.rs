@@ -143,8 +143,11 @@ pub const ENCRYPTION: u32 = 30;
 pub const SUBSCRIBERS: u32 = 30;
 /// From here on the state remembers which messages were begun before the log's time was set back.
 pub(super) const STEPS_BACK: u32 = 30;
+/// From here on the state remembers undecryptable messages and the rhythm of backups, for the status.
+#[doc(hidden)]
+pub const REMINDERS: u32 = loop_proto::extension::REMINDERS_LEVEL;
 /// The newest level that this version knows.
-pub const KNOWN: u32 = 30;
+pub const KNOWN: u32 = 31;
 
 /// The highest number of a bound that hubs know below [`LASTING_UPLOADS`].
 pub const EARLY_BOUNDS_LAST: u32 = 32;
@@ -383,6 +386,14 @@ const fn of_change(store: &[v1::SiteEntry]) -> u32 {
     }
 }
 
+const fn of_extension(carrier: &v1::ChangeSites) -> u32 {
+    match carrier.expected_version {
+        0 => ENCRYPTION,
+        level if level > u32::MAX as u64 => u32::MAX,
+        level => level as u32,
+    }
+}
+
 const fn of_trust(trust: &v1::TrustPeer) -> u32 {
     match trust {
         _ if trust.entrusted.is_some() => CONFINEMENT,
@@ -410,7 +421,7 @@ pub const fn needed(body: &Body) -> u32 {
         Body::SetBounds(set) => of_bounds(set.bounds.as_slice()),
         Body::SetClock(_) => CLOCK_JUMPS,
         Body::BackupStep(step) => of_backup_step(step),
-        Body::ChangeSites(change) if loop_proto::extension::is_carrier(change) => ENCRYPTION,
+        Body::ChangeSites(change) if loop_proto::extension::is_carrier(change) => of_extension(change),
         Body::ChangeSites(change) => of_sites(change),
         Body::OpenForum(open) if open.confinement.is_some() => CONFINEMENT,
         Body::ChangeAddress(_) => INVITATIONS,

@@ -59,6 +59,7 @@ mod recent_changes;
 pub mod record;
 mod recovery;
 pub mod redaction;
+mod reminders;
 pub mod replica;
 mod resumption;
 mod roles;
@@ -86,6 +87,8 @@ pub use attendance::Attendance;
 pub use bounds::Bounds;
 pub use command::{Command, Stamped, Unreadable};
 pub use content::{ContentFile, Manifest};
+#[doc(hidden)]
+pub use decide::dry_run::Limit;
 pub use drafts::DraftBasis;
 #[doc(hidden)]
 pub use edits::EditedTexts;
@@ -109,6 +112,8 @@ pub use outbox::{Mailbox, Readers};
 pub use overrule::overrule_forum_row;
 pub use peers::{Breach, Peer, PeerState, Unwanted};
 pub use record::{Assignment, FactsBody, Record, RecordBody, TaskBody};
+#[doc(hidden)]
+pub use reminders::Reminders;
 pub use replica::{JoinStage, Joining, Replica, ReplicaRole, ReplicaState};
 pub use resumption::{ID_JUMP_MIN, Salvaged};
 #[doc(hidden)]

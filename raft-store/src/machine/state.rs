@@ -31,6 +31,7 @@ use super::{
     receipts::Receipts,
     recent_changes::RecentChanges,
     record::Record,
+    reminders::Reminders,
     replica::Replica,
     sessions::{SessionKey, Sessions},
     sites::Sites,
@@ -55,6 +56,7 @@ pub struct HubState {
     pub(super) directory_newest: u64,
     pub(super) durable_watermark: u64,
     pub(super) old_plaintext: OldPlaintext,
+    pub(super) reminders: Reminders,
     pub(super) peers: Peers,
     pub(super) forums: Forums,
     pub(super) invitations: Invitations,
@@ -146,6 +148,7 @@ impl HubState {
             directory_newest: 0,
             durable_watermark: 0,
             old_plaintext: OldPlaintext::default(),
+            reminders: Reminders::default(),
             peers: Peers::default(),
             forums: Forums::new(bounds.forum_id_first),
             invitations: Invitations::default(),
@@ -590,5 +593,17 @@ impl HubState {
             known_messages: self.fingerprints.len(),
             last_said: self.last_said.messages.len(),
         }
+    }
+
+    /// Returns what status must keep reporting.
+    #[doc(hidden)]
+    pub const fn reminders(&self) -> &Reminders {
+        &self.reminders
+    }
+
+    /// Notes that a recovery has left placeholders in a forum. It works at any feature level, and is only for a hub that does not run.
+    #[doc(hidden)]
+    pub fn note_unreadable(&mut self, forum: ForumId) {
+        self.reminders.add_unreadable(forum);
     }
 }

@@ -179,12 +179,30 @@ async function managesVolunteers(page) {
 }
 
 /** @param {Page} page */
+async function isWarnedBeforeAPause(page) {
+  const asked = page.waitForEvent('dialog');
+  const pressed = press(page, /^Pause.*storage/);
+  const dialog = await asked;
+  assert.match(dialog.message(), /Visitors then cannot share an image/);
+  await dialog.accept();
+  await pressed;
+
+  await open(page, 'Overview');
+  await sees(page, '#working', 'Visitors cannot share an image');
+  await isFaultless(page, DESKTOP);
+  await press(page, /^Resume.*storage/);
+  await sees(page, '#working', 'Yes');
+  await open(page, 'Volunteers');
+  await sees(page, '#peers tr', /storage.*Pause/s);
+}
+
+/** @param {Page} page */
 async function visitsEachScreen(page) {
   const screens = [
     { name: 'Overview', selector: '.picture-legend', text: 'Copy of', look: DESKTOP },
     { name: 'Set-up', selector: '#setup-title', text: 'is set up', look: DESKTOP },
     { name: 'Sites', selector: '#sites', text: OWNER, look: DESKTOP },
-    { name: 'Hubs', selector: '#hubs', text: 'Leader', look: DESKTOP },
+    { name: 'Hubs', selector: '#hubs-screen', text: /Leader.*Background duties.*erasure/s, look: DESKTOP },
     { name: 'Volunteers', selector: '#peers', text: VOLUNTEER, look: PHONE },
     { name: 'Forums', selector: '#forums', text: 'Hub 1’s storage', look: PHONE },
     { name: 'Backup', selector: '#archive-copies', text: MACHINE, look: PHONE },
@@ -262,6 +280,7 @@ try {
   await invitesVolunteerAndSendsMail(page, server);
   await ownerLogsIn(await context.newPage(), account);
   await managesVolunteers(page);
+  await isWarnedBeforeAPause(page);
 
   const visitor = await Program.arrive(new URL(account.address).origin, 'allotments');
   await visitor.says('The first message creates a forum.');

@@ -86,7 +86,9 @@ export class Server {
    * @param {string[]} options
    */
   #spawn(program, options) {
-    const child = spawn(join(this.#programs, program), options, { cwd: this.folder, timeout: LIFETIME_MS });
+    // The peer stands for another machine.
+    const env = { ...process.env, LOOP_MACHINE: program };
+    const child = spawn(join(this.#programs, program), options, { cwd: this.folder, env, timeout: LIFETIME_MS });
     this.#running.set(program, child);
     for (const output of [child.stdout, child.stderr]) {
       output.on('data', (text) => { this.log += text; });

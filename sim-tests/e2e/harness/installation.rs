@@ -37,6 +37,8 @@ pub struct Installation {
     preload: Option<PathBuf>,
     /// The folder with the programs of another version.
     programs: Option<PathBuf>,
+    /// The name of the machine that it takes itself to run on.
+    machine: String,
     /// Where a hub serves browsers, as `http://host:port`.
     pub url: String,
 }
@@ -74,6 +76,11 @@ impl Installation {
         self
     }
 
+    /// Has it start on the machine of `other` from now on. Otherwise each has a machine of its own.
+    pub fn move_beside(&mut self, other: &Self) {
+        self.machine.clone_from(&other.machine);
+    }
+
     /// A standalone server that is ready.
     pub async fn standalone() -> Result<Self> {
         let mut hub = Self::hub()?;
@@ -84,7 +91,8 @@ impl Installation {
 
     fn new(program: &'static str, arguments: String, url: String) -> Result<Self> {
         let folder = tempfile::Builder::new().prefix("loop-e2e-").tempdir()?;
-        Ok(Self { child: None, program, arguments, folder, preload: None, programs: None, url })
+        let machine = folder.path().display().to_string();
+        Ok(Self { child: None, program, arguments, folder, preload: None, programs: None, machine, url })
     }
 
     /// Starts it with these flags beside its own, and with those of its earlier starts.
@@ -125,6 +133,7 @@ impl Installation {
         let other = self.programs.as_ref().map(|folder| folder.join(self.program));
         let mut command = Command::new(other.map_or_else(|| LocalConfig::new("").binary(self.program), Ok)?);
         command
+            .env("LOOP_MACHINE", &self.machine)
             .args(self.arguments.split_whitespace())
             .arg("--data-dir")
             .arg(self.data_dir())

@@ -74,7 +74,7 @@ HUBCTL = [
     *[f"forum post {FORUM} hi", f"forum tail {FORUM} --limit 1", "forum read-only f178", "forum read-only f178 --off"],
     *["invite --owner ann", "invite list", "accounts list", "realtime users", "realtime connections", "realtime storm"],
     *["forum close f178", "peer trust p1", "bounds set records=2000000"],
-    *["peer list", "peer show p1", "forum list", "hub list", "site list", "erase log", "clock show", "check"],
+    *["peer list", "peer show p1", "forum list", "hub list", "site list", "erase log", "clock show", "check", "duties"],
     *["invite --archive-only", "archive on", "archive wait", "archive status", "archive discard --yes", "archive off --yes"],
     *["device invite Ann", f"device ban {UNKNOWN_ID}", "device list", f"device unban {UNKNOWN_ID}", "device cancel 00000000"],
     *[f"device delist {UNKNOWN_ID}", "device papers", f"device relist {UNKNOWN_ID}"],

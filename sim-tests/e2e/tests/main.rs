@@ -90,6 +90,7 @@ mod sites;
 mod staff;
 mod standalone;
 mod static_files;
+mod status;
 mod storms;
 mod subscribers;
 mod traces;

@@ -17,6 +17,7 @@ use tempfile::TempDir;
 
 use crate::{
     access::texts, desks::create_desk, erasure::files_with, integrity::assert_exit, lost_messages::trim_log,
+    status::wait_for_problem,
 };
 
 /// Every private text has this word in it.
@@ -187,6 +188,9 @@ async fn messages_without_a_key_are_counted_and_kept_until_it_is_found() -> Resu
     let (rebuilt, report) = old.rebuild("").await?;
     assert!(report.contains("the texts of 40 private messages"), "{report}");
     rebuilt.done("check").await?;
+    wait_for_problem(&rebuilt, "unreadable_messages", true).await;
+    rebuilt.done("accept unreadable-messages").await?;
+    wait_for_problem(&rebuilt, "unreadable_messages", false).await;
     assert_eq!(texts(&Person::new(&rebuilt.url, "Cleo", 3)?, "tea").await?.len(), 1);
     let folder = back_up(&rebuilt).await?;
     assert!(has(folder.path(), NOTICE) && !has(folder.path(), SECRET));
@@ -203,7 +207,9 @@ async fn messages_without_a_key_are_counted_and_kept_until_it_is_found() -> Resu
     let with_key_of = |hub: &Installation| format!("decrypt {}/anchor/message.key", hub.data_dir().display());
     for hub in [&restored, &imported] {
         assert_exit(hub, &with_key_of(&rebuilt), 1, "still unreadable: 40").await?;
+        wait_for_problem(hub, "unreadable_messages", true).await;
         assert_exit(hub, with_key_of(&old.hub).trim_end_matches("message.key"), 0, "decrypted: 40").await?;
+        wait_for_problem(hub, "unreadable_messages", false).await;
         assert_encrypted(hub).await?;
     }
     Ok(())

@@ -210,7 +210,9 @@ impl World {
                 && self.peer_of(peer).is_none_or(|peer| !self.rotten.contains(&peer))
                 && self.is_surely_connected(peer)
                 && self.is_complete(forum, peer)?;
-            let ended = Ended { record, forum, peer, live, wanted: self.wanted(), others };
+            // A confined forum leaves an untrusted peer as soon as one other has it.
+            let wanted = if self.ledger.was_exposed(forum, peer) { 1 } else { self.wanted() };
+            let ended = Ended { record, forum, peer, live, wanted, others };
             self.invariants.each(|invariant| invariant.on_ended(&ended));
         }
         Ok(())

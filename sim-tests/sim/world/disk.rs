@@ -247,6 +247,13 @@ impl SimDisk {
         self.0.lock().counts
     }
 
+    /// Returns whether any file has these bytes.
+    pub fn contains(&self, text: &[u8]) -> bool {
+        let platter = self.0.lock();
+        let mut files = platter.dirs.values().flat_map(|names| names.live.values());
+        files.any(|file| platter.files[file].live.written.windows(text.len()).any(|part| part == text))
+    }
+
     /// Turns one bit of what is durable over, in a file whose name ends in `suffix`. False: there was none.
     pub fn flip_bit(&self, suffix: &str) -> bool {
         let mut platter = self.0.lock();

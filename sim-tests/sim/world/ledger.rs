@@ -81,6 +81,8 @@ struct Inner {
     settings: (u32, u64),
     is_drafting: bool,
     is_erasing: bool,
+    /// Each is a forum, and an untrusted peer that has had a copy of it while it was confined.
+    exposed: BTreeSet<(u32, u32)>,
     /// The position of the newest scrub.
     scrubbed_through: u64,
     /// The whole state at each index of Raft's log, if a scenario has asked for that.
@@ -135,6 +137,11 @@ impl Ledger {
     /// Returns whether the erasure of a user is under way.
     pub(super) fn is_erasing(&self) -> bool {
         self.inner.lock().is_erasing
+    }
+
+    /// Returns whether this peer has had a copy of a confined forum without being trusted.
+    pub(super) fn was_exposed(&self, forum: u32, peer: u32) -> bool {
+        self.inner.lock().exposed.contains(&(forum, peer))
     }
 
     /// Whether the group takes drafts.
@@ -290,6 +297,10 @@ impl Ledger {
             let mut inner = self.inner.lock();
             inner.settings = (state.level(), state.bounds().records_max);
             inner.is_drafting = state.is_drafting();
+            for forum in state.forums().filter(|forum| state.is_confined(forum)) {
+                let untrusted = forum.serving().filter(|peer| !state.is_trusted(*peer));
+                inner.exposed.extend(untrusted.map(|peer| (forum.id.get(), peer.get())));
+            }
             if let Some(kept) = &mut inner.kept_states {
                 kept.entry(applied_index).or_insert_with(|| state.clone());
             }

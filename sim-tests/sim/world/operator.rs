@@ -93,6 +93,8 @@ pub enum Order {
     Drafting(bool),
     /// Have what was deleted out of all files within so many milliseconds.
     EraseWithin(u64),
+    /// Set the quota of this name.
+    Quota(&'static str, u64),
     /// Let only the owner write in a forum, or everybody.
     Access {
         /// The forum's id.
@@ -328,6 +330,7 @@ impl Operator {
             | Order::Vouch(_)
             | Order::Drafting(_)
             | Order::EraseWithin(_)
+            | Order::Quota(..)
             | Order::Archive
             | Order::MakeJoinCode
             | Order::RestrictJoinCode
@@ -403,6 +406,7 @@ impl Operator {
             }),
             Order::Drafting(is_on) => set_bound("drafting", is_on.into())?,
             Order::EraseWithin(ms) => set_bound("erase-within", ms)?,
+            Order::Quota(name, value) => set_bound(name, value)?,
             Order::Access { forum, read_only } => {
                 let mut row = self.ledger.first_row(forum)?;
                 row.set_access(if read_only {

@@ -160,7 +160,7 @@ const SNAPSHOT: &str = "hubs: a snapshot replaced a hub's state";
 const CONFIRMED: &str = "log: a new copy was compared and counts";
 const COPIED: &str = "log: an invited peer came to serve";
 const OVER: &str = "peers: one started over below the trim point";
-const SEEN: [&str; 27] = [
+const SEEN: [&str; 29] = [
     TORN,
     LOST,
     RESENT,
@@ -183,6 +183,8 @@ const SEEN: [&str; 27] = [
     scenario::TAKEN_BACK,
     scenario::SAID_AGAIN,
     scenario::KEPT,
+    scenario::VERDICTS[0],
+    scenario::VERDICTS[1],
     scenario::CLOSED,
     scenario::OPENED_ANEW,
     CONFIRMED,

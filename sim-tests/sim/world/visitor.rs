@@ -7,6 +7,7 @@ pub mod confidant;
 pub(super) mod contender;
 pub mod eraser;
 mod follower;
+pub mod inspector;
 pub mod keeper;
 pub mod photographer;
 mod site_client;

@@ -411,9 +411,7 @@ fn text_rules(agreed_level: u32, post: Option<&Post>) -> Result<u32, CallError> 
     // Their columns have 512 and 1,024 characters, and the markup has the name three times.
     match chars + name <= 507 && chars + 4 * escaped + 3 * name <= 874 {
         true => Ok(u32::from(agreed_level >= level::TYPED_TEXT)),
-        false => Err(CallError::NotNow(
-            "a message and its author's name can have 507 characters until all hubs of this server have been upgraded",
-        )),
+        false => Err(CallError::TOO_LONG_UNTIL_UPGRADE),
     }
 }
 

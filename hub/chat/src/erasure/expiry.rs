@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use loop_hub_consensus::log::PROPOSE_WITHIN;
+use loop_hub_consensus::{duties::Failure, log::PROPOSE_WITHIN};
 use loop_proto::{
     ids::{ForumId, ForumKey},
     sites::Scope,
@@ -91,6 +91,8 @@ pub(super) struct Expiry {
     asked_at: BTreeMap<ForumId, Instant>,
     /// Large sites are skipped until this time, unless their retention changes.
     pauses: BTreeMap<Scope, (v1::Retention, Instant)>,
+    /// The last turn of each of these sites has failed. A pass that skips the site is no success.
+    failures: BTreeMap<Scope, Failure>,
 }
 
 impl Expiry {
@@ -107,7 +109,8 @@ impl Expiry {
     }
 
     /// Deletes the messages that have expired. Fingerprints say which these are, so mostly no peer is needed.
-    pub async fn enforce(&mut self, calls: &Calls) {
+    pub async fn enforce(&mut self, calls: &Calls) -> Result<(), Failure> {
+        let mut outcome = Ok(());
         self.asked_at.retain(|_, at| at.elapsed() < ASK_PEERS_EVERY);
         let sites = calls.log.read(|state| state.sites().clone());
         let now = Instant::now();
@@ -116,10 +119,12 @@ impl Expiry {
         due.retain(|site| {
             self.take_turn(*site, sites.retention(*site), sites.usage(*site, Kind::Forum).0, now)
         });
+        self.failures.retain(|site, _| self.pauses.contains_key(site));
 
         hasten(calls, &sites, &due).await;
         let (mut looked_at, mut inboxes) = (0_usize, BTreeSet::new());
         for scope in due {
+            self.failures.remove(&scope);
             let before_s = calls.log.read(|state| expired_before_s(state, sites.retention(scope)));
             if before_s == 0 {
                 continue;
@@ -127,7 +132,7 @@ impl Expiry {
             inboxes.insert(sites.of_forum(ForumKey(scope.0)).unwrap_or(scope));
             for key in forums_of(&sites, scope) {
                 if let Err(error) = self.expire(calls, key, before_s).await {
-                    tracing::debug!(%error, "expired messages stay until the next pass");
+                    self.failures.insert(scope, Failure::retry(error));
                 }
                 looked_at += 1;
                 if looked_at.is_multiple_of(PORTION) {
@@ -143,9 +148,10 @@ impl Expiry {
             if let Err(error) =
                 sweep::entries(&calls.log, Removal::Expired { site, before_s: &before_s }).await
             {
-                tracing::debug!(%error, "expired items stay in an inbox until the next pass");
+                outcome = Err(Failure::retry(error));
             }
         }
+        self.failures.values().next().cloned().map_or(outcome, Err)
     }
 
     async fn expire(&mut self, calls: &Calls, key: ForumKey, before_s: u64) -> Result<(), DeletionError> {

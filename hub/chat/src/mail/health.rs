@@ -31,6 +31,8 @@ pub(super) struct ServerHealth {
     /// This says why the latest connection or login has failed, if it has.
     pub unreachable: Option<String>,
     delivered_at: Option<Instant>,
+    /// This says when and why the operator's test has failed, unless a mail has left since.
+    failed_test: Option<(Instant, String)>,
     /// The server has blamed these recipients' mailboxes. Their retries say nothing new about the server.
     troubled: BTreeSet<EmailKey>,
     failures: Failures,
@@ -58,12 +60,17 @@ struct Postponed {
 impl ServerHealth {
     pub fn delivered(&mut self, to: EmailKey, now: Instant) {
         self.delivered_at = Some(now);
+        self.failed_test = None;
         self.troubled.remove(&to);
         self.forget_failures();
     }
 
     pub fn forget_failures(&mut self) {
         self.failures = Failures::default();
+    }
+
+    pub fn test_failed(&mut self, why: String, now: Instant) {
+        self.failed_test = Some((now, why));
     }
 
     pub fn refused(&mut self, why: String, now: Instant) {
@@ -140,6 +147,14 @@ impl ServerHealth {
         ))
     }
 
+    /// Returns the sentence about a failed test. Its address may have been mistyped, so it proves less than [`Self::problem`].
+    pub fn failed_test(&self, now: Instant) -> Option<String> {
+        let (_, why) = self.failed_test.as_ref().filter(|(at, _)| now - *at < FAILURES_SHOWN)?;
+        Some(format!(
+            "the last test mail has failed, and this hub has sent no mail since: {why}. Correct that, and send another test"
+        ))
+    }
+
     fn is_stalled(&self, series: &Postponed, now: Instant) -> bool {
         if now - series.last_at >= FAILURES_SHOWN {
             return false;
@@ -207,6 +222,16 @@ mod tests {
             }
             assert_eq!(health.problem(start + Duration::from_secs(asked_s)).is_some(), is_problem, "{case}");
         }
+    }
+
+    #[test]
+    fn a_failed_test_is_a_problem_until_a_mail_leaves() {
+        let mut health = ServerHealth::default();
+        health.test_failed(RELAY.to_owned(), Instant::now());
+        health.forget_failures();
+        assert!(health.failed_test(Instant::now()).unwrap().contains(RELAY));
+        health.delivered(EmailKey([0; 16]), Instant::now());
+        assert_eq!(health.failed_test(Instant::now()), None);
     }
 
     #[test]

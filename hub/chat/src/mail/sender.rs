@@ -6,6 +6,7 @@ use futures::future::{BoxFuture, join_all};
 use lettre::Message;
 use loop_atomjump::Words;
 use loop_hub_consensus::{
+    duties::{self, Duty, Failure, RunsOn, Work},
     log::{AgreedLog, PROPOSE_WITHIN, ProposeError},
     raft::HubRaftNode,
 };
@@ -17,6 +18,7 @@ use loop_net::{
 use loop_proto::{
     ids::{EmailKey, ForumId},
     overload::Resource,
+    problems::{Action, Urgency},
     v1::{self, MailKind, command::Body},
 };
 use loop_raft_store::machine::{
@@ -27,7 +29,7 @@ use loop_raft_store::machine::{
 use metrics::counter;
 use tokio::{
     sync::Mutex,
-    time::{Instant, MissedTickBehavior, interval, timeout},
+    time::{Instant, timeout},
 };
 use tokio_util::sync::CancellationToken;
 
@@ -65,6 +67,16 @@ const PACE: Pace = Pace { burst: 5, every: Duration::from_secs(720) };
 const PACES_MAX: usize = 65_536;
 /// What digests are called in logs and metrics.
 const DIGEST: &str = "digest";
+
+/// A hub that has lost the lead still sends the mails that it has claimed, so every hub has this duty.
+const MAIL: Duty = Duty {
+    name: "mail",
+    about: "hands mail to the mail server",
+    runs_on: RunsOn::EveryHub,
+    every: CHECK_INTERVAL,
+    patience: Duration::from_secs(1800),
+    remedy: Action::TestMail,
+};
 
 /// What mail is sent with.
 pub struct MailerParts {
@@ -118,6 +130,26 @@ struct Desk {
     away: Duration,
 }
 
+/// The work of the duty [`MAIL`].
+struct Shift<'a> {
+    mailer: &'a Mailer,
+    desk: Desk,
+}
+
+impl Work for Shift<'_> {
+    fn pass(&mut self) -> BoxFuture<'_, Result<(), Failure>> {
+        Box::pin(async {
+            if !self.mailer.shutdown.is_cancelled() {
+                self.mailer.look(&mut self.desk).await;
+                if Instant::now() >= self.desk.next_try {
+                    self.mailer.work(&mut self.desk).await;
+                }
+            }
+            self.mailer.outcome()
+        })
+    }
+}
+
 impl Mailer {
     /// Nothing is sent before [`Self::run`].
     pub fn new(parts: MailerParts) -> Arc<Self> {
@@ -141,24 +173,14 @@ impl Mailer {
         })
     }
 
-    /// Runs until shutdown.
+    /// Runs for as long as the hub does, and sends nothing after the shutdown.
     pub fn run(self: Arc<Self>) -> BoxFuture<'static, ()> {
         Box::pin(async move {
-            let mut look = interval(CHECK_INTERVAL);
-            look.set_missed_tick_behavior(MissedTickBehavior::Delay);
-            let mut desk =
-                Desk::new(Instant::now(), Digests::new(self.log.clone(), self.readers.windows.clone()));
-            loop {
-                tokio::select! {
-                    biased;
-                    () = self.shutdown.cancelled() => return,
-                    _ = look.tick() => {}
-                }
-                self.look(&mut desk).await;
-                if Instant::now() >= desk.next_try {
-                    self.work(&mut desk).await;
-                }
-            }
+            let new_shift = || {
+                let digests = Digests::new(self.log.clone(), self.readers.windows.clone());
+                Box::new(Shift { mailer: &self, desk: Desk::new(Instant::now(), digests) }) as Box<dyn Work>
+            };
+            duties::run(&MAIL, &self.log, &self.raft, &new_shift).await;
         })
     }
 
@@ -171,14 +193,27 @@ impl Mailer {
     /// Hands a test mail to the mail server. An error is a sentence for the operator.
     #[doc(hidden)]
     pub async fn send_test(&self, to: &str) -> Result<(), String> {
-        test_mail::send(&self.config, &self.letters, to, self.log.now()).await?;
-        self.health.lock().delivered(EmailKey::of(to), Instant::now());
-        Ok(())
+        let letter = test_mail::write(&self.letters, to, self.log.now())?;
+        let sent = test_mail::send(&self.config, &letter).await;
+        match &sent {
+            Ok(()) => self.health.lock().delivered(EmailKey::of(to), Instant::now()),
+            Err(why) => self.health.lock().test_failed(why.clone(), Instant::now()),
+        }
+        self.log.duties().report(&MAIL, self.outcome());
+        sent
     }
 
     /// What operators are told while the mail server cannot be reached, or takes no mail.
     pub fn problem(&self) -> Option<String> {
         self.health.lock().problem(Instant::now())
+    }
+
+    fn outcome(&self) -> Result<(), Failure> {
+        if let Some(sentence) = self.problem() {
+            return Err(Failure::alarm(Urgency::Urgent, sentence));
+        }
+        let failed_test = self.health.lock().failed_test(Instant::now());
+        failed_test.map_or(Ok(()), |sentence| Err(Failure::alarm(Urgency::NotUrgent, sentence)))
     }
 
     /// Finds out what is due.
@@ -320,6 +355,7 @@ impl Mailer {
                 (None, None) => break,
             };
             open = goes_on.then_some(conversation);
+            self.log.duties().report(&MAIL, self.outcome());
         }
         if let Some(conversation) = open {
             conversation.end().await;

@@ -4,6 +4,7 @@
 
 use std::time::Duration;
 
+use lettre::Message;
 use loop_proto::ids::HubTime;
 use tokio::time::timeout;
 
@@ -20,24 +21,21 @@ const SUBJECT: &str = "Test mail from loop-server-p2p";
 const NO_ANSWER: &str =
     "the mail server has not answered in time, so the mail may not arrive: check --smtp-url";
 
-pub(super) async fn send(
-    config: &MailConfig,
-    letters: &Letters,
-    to: &str,
-    now: HubTime,
-) -> Result<(), String> {
+pub(super) fn write(letters: &Letters, to: &str, now: HubTime) -> Result<Message, String> {
     let text = format!(
         "The operator of {} has sent this mail to test the mail settings.",
         letters.links.public_url()
     );
     let letter = letters.form(to, SUBJECT, &[&text], Headers::default(), now);
-    let letter = letter.ok_or("mail cannot be sent to this address")?;
+    letter.ok_or_else(|| "mail cannot be sent to this address".to_owned())
+}
 
+pub(super) async fn send(config: &MailConfig, letter: &Message) -> Result<(), String> {
     let exchange = async {
         let mut conversation = Conversation::begin(&config.server, config.from.email.domain())
             .await
             .map_err(|why| format!("the mail server cannot be reached ({why}): check --smtp-url"))?;
-        let answer = conversation.hand_over(&letter).await.ok_or(NO_ANSWER)?;
+        let answer = conversation.hand_over(letter).await.ok_or(NO_ANSWER)?;
         conversation.end().await;
         match answer.outcome {
             Outcome::Delivered => Ok(()),

@@ -6,16 +6,15 @@
 mod addresses;
 mod client;
 mod deliveries;
+mod duty;
+mod health;
 mod payload;
 mod providers;
-mod push_health;
 mod schedule;
 mod sender;
 mod text;
 
 pub(crate) use addresses::{UrlError, check_url};
 pub(crate) use deliveries::{log_of, stalls_at_s};
+pub use duty::run;
 pub(crate) use payload::SECRET_PREFIX;
-#[doc(hidden)]
-pub use push_health::PushHealth;
-pub use sender::run;

@@ -1,13 +1,9 @@
-//! The leader's work for webhooks and devices. Each queue has a future of its own, with its own schedule.
+//! Delivers the events of one queue to its webhook or device, on that queue's own schedule.
 
-use std::{collections::BTreeSet, pin::pin, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use futures::{StreamExt, future::BoxFuture, stream::FuturesUnordered};
-use loop_hub_consensus::{
-    log::{PROPOSE_WITHIN, ProposeError},
-    raft::HubRaftNode,
-};
+use loop_hub_consensus::log::{PROPOSE_WITHIN, ProposeError};
 use loop_net::{
     buckets::{Buckets, Pace},
     io::Io,
@@ -41,7 +37,7 @@ use crate::{
     push::{self, Push, Tokens},
 };
 
-const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+pub(super) const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const GIVE_UP_AFTER_MS: u64 = 3 * 86_400_000;
 /// An event whose message cannot be loaded is tried again after so long, and the others go on meanwhile.
 const UNAVAILABLE_WAITS: Duration = Duration::from_secs(5);
@@ -60,7 +56,7 @@ const SLOW_AFTER: Duration = Duration::from_secs(2);
 /// How long a forum's peers may take to send a message.
 const ROW_WITHIN: Duration = Duration::from_secs(5);
 
-struct Sender {
+pub(super) struct Sender {
     calls: Arc<Calls>,
     client: Client,
     io: Io,
@@ -139,50 +135,6 @@ fn without_request(state: &HubState, to: &Receiver, event: &Entry, now: HubTime)
     }
 }
 
-/// Delivers events while this hub leads, for as long as it runs. Links in them begin with `base_url`.
-pub fn run(calls: Arc<Calls>, raft: HubRaftNode, io: Io, base_url: String) -> BoxFuture<'static, ()> {
-    Box::pin(async move {
-        let client = Client::new(io.clone(), calls.webhook_networks.clone());
-        let [working, slow] = [REQUESTS_MAX; 2].map(Semaphore::new);
-        let sender = Sender {
-            calls,
-            client,
-            io,
-            base_url,
-            tokens: Tokens::new(),
-            paces: Buckets::new(PACES_MAX),
-            working,
-            slow,
-        };
-        let (mut served, mut running) = (BTreeSet::new(), FuturesUnordered::new());
-        loop {
-            // Only a tick looks for new queues. A look after each finished queue would be quadratic in a backlog.
-            let mut tick = pin!(sender.calls.log.next_tick(CHECK_INTERVAL));
-            loop {
-                tokio::select! {
-                    biased;
-                    Some(queue) = running.next() => {
-                        served.remove(&queue);
-                    }
-                    () = &mut tick => break,
-                }
-            }
-            if !raft.is_leader() || sender.calls.log.read(|state| state.sites().backups().is_drill) {
-                served.clear();
-                running.clear();
-                continue;
-            }
-            for (queue, _) in sender.calls.log.read(|state| state.sites().clone()).queues() {
-                if let Destination::Webhook(id) | Destination::Test(id) | Destination::Push(id) = queue.to
-                    && served.insert(queue)
-                {
-                    running.push(sender.serve(queue, id));
-                }
-            }
-        }
-    })
-}
-
 /// The progress through one queue.
 #[derive(Default)]
 struct Cursor {
@@ -219,8 +171,21 @@ impl Cursor {
 }
 
 impl Sender {
+    pub(super) fn new(calls: Arc<Calls>, io: Io, base_url: String) -> Self {
+        Self {
+            client: Client::new(io.clone(), calls.webhook_networks.clone()),
+            calls,
+            io,
+            base_url,
+            tokens: Tokens::new(),
+            paces: Buckets::new(PACES_MAX),
+            working: Semaphore::new(REQUESTS_MAX),
+            slow: Semaphore::new(REQUESTS_MAX),
+        }
+    }
+
     /// Works on a queue until it is empty.
-    async fn serve(&self, queue: Queue, id: u32) -> Queue {
+    pub(super) async fn serve(&self, queue: Queue, id: u32) {
         let log = &self.calls.log;
         let newest = |is_such: fn(&v1::WebhookDelivery) -> bool| {
             log.read(|state| deliveries::newest(state.sites(), queue.site, id, is_such))
@@ -262,7 +227,6 @@ impl Sender {
                 cursor.schedule.failed(first, failure, Instant::now(), 0);
             }
         }
-        queue
     }
 
     /// Stops at an answer that changes what is due. The pass goes on behind that event.

@@ -22,6 +22,7 @@ use super::{
     clock,
     digests::Digests,
     disk::{self, Disk, Shortage},
+    duties::Duties,
     greeting::{Greet, Greetings, OwnLog},
     memory::MemoryPressure,
     others::{Others, Standing},
@@ -57,6 +58,9 @@ pub struct Group {
     /// How close the hubs are to their memory budgets.
     #[doc(hidden)]
     pub memory: MemoryPressure,
+    /// How this hub's background duties fare.
+    #[doc(hidden)]
+    pub duties: Duties,
     /// Whether all hold the same state.
     pub digests: Digests,
     /// The links between the hubs.
@@ -86,6 +90,7 @@ impl Group {
             learned: Notify::new(),
             others,
             memory: MemoryPressure::default(),
+            duties: Duties::default(),
             digests,
             topology: Arc::default(),
         })

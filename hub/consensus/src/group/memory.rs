@@ -48,8 +48,7 @@ impl Pressure {
     /// Returns the pressure that follows this one after a measurement.
     #[must_use]
     pub fn next(self, used: MemoryUse, budget_bytes: u64) -> Self {
-        let program_bytes = used.program_bytes.min(PROGRAM_BYTES_MAX).min(budget_bytes / PROGRAM_PARTS);
-        let of_budget = percent(used.heap_bytes + program_bytes, budget_bytes);
+        let of_budget = percent(used.counted_bytes(budget_bytes), budget_bytes);
         let of_limit = percent(used.heap_bytes + PROGRAM_BYTES_MIN, used.limit_bytes);
         let shrinks_from = if self == Self::None { SHRINK_PERCENT } else { REGROW_PERCENT };
 
@@ -62,6 +61,13 @@ impl Pressure {
         } else {
             Self::None
         }
+    }
+}
+
+impl MemoryUse {
+    /// Returns the bytes that count against a budget of this size.
+    pub fn counted_bytes(self, budget_bytes: u64) -> u64 {
+        self.heap_bytes + self.program_bytes.min(PROGRAM_BYTES_MAX).min(budget_bytes / PROGRAM_PARTS)
     }
 }
 

@@ -3,6 +3,7 @@
 mod clock;
 mod digests;
 mod disk;
+pub(crate) mod duties;
 mod freshness;
 mod greeting;
 mod hubs;

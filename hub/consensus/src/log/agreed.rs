@@ -21,7 +21,7 @@ use super::{
     change::Change,
     proposer::{OnOutcome, ProposeError, Proposer},
 };
-use crate::group::{Freshness, Group};
+use crate::group::{Freshness, Group, duties::Duties};
 
 /// How long a hub's own proposals (answers, registrations) are tried.
 pub const PROPOSE_WITHIN: Duration = Duration::from_secs(5);
@@ -203,6 +203,12 @@ impl AgreedLog {
     #[doc(hidden)]
     pub const fn refusals(&self) -> &Refusals {
         self.io.refusals()
+    }
+
+    /// Returns the records of this hub's background duties.
+    #[doc(hidden)]
+    pub fn duties(&self) -> &Duties {
+        &self.group.duties
     }
 
     /// Whether a new write would have to wait behind a full queue.

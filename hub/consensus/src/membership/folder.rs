@@ -31,11 +31,20 @@ impl Identity {
         if self.hub == hub {
             return Ok(self);
         }
-        Err(io::Error::other(format!(
-            "this is the folder of h{0}, and --node-id is {hub}: start it with --node-id {0}, or h{hub} with its own --data-dir",
-            self.hub
-        )))
+        Err(io::Error::other(OtherHub { found: self.hub, configured: hub }))
     }
+}
+
+/// The data folder names another hub than `--node-id` does.
+#[doc(hidden)]
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "this is the folder of h{found}, and --node-id is {configured}: start it with --node-id {found}, or h{configured} with its own \
+     --data-dir"
+)]
+pub struct OtherHub {
+    found: u64,
+    configured: u64,
 }
 
 /// Whose the log in this folder is, looked at beside the hub that may run on it; `None`: nobody's yet. An error if it is not `hub`'s.

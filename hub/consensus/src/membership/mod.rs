@@ -11,6 +11,8 @@ mod register;
 mod settings;
 
 pub use entry::{Membership, transfer_leadership};
+#[doc(hidden)]
+pub use folder::OtherHub;
 pub use folder::{Folder, Identity, whose};
 pub use format::{check_format, claim_format};
 pub use out::{check_is_not_out, check_marks, note_outvoted, note_removed_from_group};

@@ -18,9 +18,10 @@ use openraft::{
     errors::{NetworkError, Unreachable},
     raft::AppendError,
 };
+use prost::Message;
 use tonic::Status;
 
-use super::{snapshots, voter_logs::VoterLogs};
+use super::{snapshots, stall::Unanswered, voter_logs::VoterLogs};
 use crate::group::{Group, HubChannel};
 
 /// The other hubs, over gRPC.
@@ -74,9 +75,12 @@ impl Transport for HubTransport {
                 return Ok(stream::iter([Ok(answer)]).boxed());
             }
             let leader = first.vote.leader_id;
+            let unanswered = Unanswered::default();
+            let sent = unanswered.clone();
             let requests = stream::iter([first]).chain(requests).map(|request| append_to_proto(&request));
+            let requests = requests.inspect(move |request| sent.note_request(request.encoded_len() as u64));
             let replies = within(ttl, client?.append(requests)).await?;
-            let replies = replies.map(move |reply| {
+            let replies = unanswered.watch(replies).map(move |reply| {
                 let appended = append_result(reply.map_err(|status| unreachable(&status))?)?;
                 if let Ok(acked) = appended {
                     voter_logs.record_ack(hub, leader, acked);

@@ -2,10 +2,12 @@
 
 mod client;
 mod node;
+mod own_files;
 mod role;
 mod scrub;
 mod service;
 mod snapshots;
+mod stall;
 mod succession;
 mod timers;
 mod timing;
@@ -13,6 +15,8 @@ mod voter_logs;
 
 pub use loop_raft_store::raft_node::HubRaftNode;
 pub use node::{Storage, open_log_dir, start};
+#[doc(hidden)]
+pub use own_files::OWN_FILES;
 #[doc(hidden)]
 pub use role::watch_role;
 pub use scrub::Scrubber;

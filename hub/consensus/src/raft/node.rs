@@ -71,7 +71,13 @@ impl Storage {
     /// What scrubs both.
     pub fn scrubber(&self) -> super::Scrubber {
         let (log_store, inbox) = (self.log.downgrade(), self.restored.inbox());
-        super::Scrubber { log_store, inbox, is_snapshot_wanted: self.restored.is_snapshot_wanted.clone() }
+        let snapshot = self.restored.snapshot_check();
+        super::Scrubber {
+            log_store,
+            inbox,
+            snapshot,
+            is_snapshot_wanted: self.restored.is_snapshot_wanted.clone(),
+        }
     }
 
     /// How far the log reaches, for the other hubs to remember. `life` differs after each start.

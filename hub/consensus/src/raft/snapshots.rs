@@ -1,17 +1,19 @@
 //! A snapshot on its way to another hub. What has come over is not sent again when the link breaks, and however large it is,
 //! one piece of it is in memory.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
-use futures::stream;
+use futures::{StreamExt, stream};
 use loop_proto::v1::{self, raft_service_client::RaftServiceClient};
 use loop_raft_store::{
     adapter::{Snapshot, SnapshotData},
     raft_codec as codec,
     raft_types::Vote,
 };
+use tokio::{sync::Notify, time::timeout};
 use tonic::{Code, Status};
 
+use super::stall::stalled;
 use crate::group::HubChannel;
 
 type Client = RaftServiceClient<HubChannel>;
@@ -20,6 +22,8 @@ type Client = RaftServiceClient<HubChannel>;
 const CHUNK: usize = 256 << 10;
 /// How often in a row nothing more has come over before the leader looks whether it has a newer snapshot.
 const FAILURES_MAX: u32 = 20;
+/// A transfer that stands still for so long is given up. That includes the time to install the snapshot, which the other hub keeps.
+const STALLED_AFTER: Duration = Duration::from_secs(60);
 /// Between two attempts.
 const PAUSE: Duration = Duration::from_millis(100);
 
@@ -34,7 +38,7 @@ pub(super) async fn send(
     let (mut reached, mut failures) = (0, 0);
     loop {
         let mut client = client().ok_or_else(|| Status::unavailable("the hub's address is not usable"))?;
-        let why = match received(&mut client, &meta).await {
+        let why = match timeout(STALLED_AFTER, received(&mut client, &meta)).await.map_err(|_| stalled())? {
             Ok(offset) => {
                 if offset > reached {
                     tracing::info!(offset, bytes = data.size(), "a broken snapshot transfer goes on");
@@ -47,7 +51,15 @@ pub(super) async fn send(
                     offset,
                     ..Default::default()
                 };
-                match client.install_snapshot(chunks(head, data.clone(), offset)).await {
+                let progress = Arc::new(Notify::new());
+                let taken = progress.clone();
+                let chunks = chunks(head, data.clone(), offset).inspect(move |_| taken.notify_one());
+                let answer = tokio::select! {
+                    biased;
+                    answer = client.install_snapshot(chunks) => answer,
+                    () = until_stalled(&progress) => return Err(stalled()),
+                };
+                match answer {
                     Ok(reply) => return Ok(reply.into_inner()),
                     Err(status) => status,
                 }
@@ -60,6 +72,11 @@ pub(super) async fn send(
         }
         tokio::time::sleep(PAUSE).await;
     }
+}
+
+/// Returns when the connection has taken no piece for a while.
+async fn until_stalled(progress: &Notify) {
+    while timeout(STALLED_AFTER, progress.notified()).await.is_ok() {}
 }
 
 /// How much of it is over there. A hub of an earlier version cannot say, and begins anew each time.
@@ -86,5 +103,5 @@ fn chunks(
         let next = offset + piece.len() as u64;
         (!piece.is_empty()).then(|| (v1::SnapshotChunk { data: piece, ..Default::default() }, (data, next)))
     });
-    futures::StreamExt::chain(stream::iter([head]), rest)
+    stream::iter([head]).chain(rest)
 }

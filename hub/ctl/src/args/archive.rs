@@ -21,9 +21,9 @@ pub enum ArchiveCommand {
     },
     /// Show each peer's copy, and what the loss of the server would cost now
     Status,
-    /// Wait until all that was acknowledged is on other machines
+    /// Wait until all that was acknowledged is in the archive on a peer
     ///
-    /// Exit codes: 0 it is; 6 it is not yet; 7 the archive is off.
+    /// A peer on a hub's own machine counts too, although it is no protection; the output says so. Exit codes: 0 it is; 6 it is not yet; 7 the archive is off.
     Wait {
         /// How long to wait at most: 30s or 10min
         #[arg(long = "for", value_name = "TIME", default_value = "5min", value_parser = time)]

@@ -14,6 +14,7 @@ use std::{convert::Infallible, path::PathBuf, time::Duration};
 use clap::{Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
 use loop_net::secret::Secret;
+use loop_proto::problems::Kind;
 
 use self::{
     archive::ArchiveCommand,
@@ -125,7 +126,14 @@ pub enum DataCommand {
     /// Invite academics' devices to the closed circle, list and ban them, and delist papers
     #[command(subcommand)]
     Device(DeviceCommand),
-    /// Check all copies of forums, images and published files now, and repair the damaged ones
+    /// List the hubs' background duties, such as erasure, mail and the archive, with their last success and error
+    Duties,
+    /// End a problem that you have decided to live with. It comes back if its cause does
+    Accept {
+        /// The problem
+        problem: Acceptable,
+    },
+    /// Check all copies of forums, images and published files, and each hub's own files, and repair the damaged ones
     ///
     /// The hubs also do this by themselves, once a week. Exit codes: 0 all is intact or was repaired, 1 damage
     /// remains, 6 some copies could not be checked.
@@ -144,6 +152,27 @@ pub enum DataCommand {
     /// Print a link that logs your browser in to the dashboard. It works once, within 15 minutes
     #[doc(hidden)]
     Dashboard,
+}
+
+/// A problem that has no end unless the operator accepts it.
+#[derive(Clone, Copy, Debug, ValueEnum)]
+#[non_exhaustive]
+pub enum Acceptable {
+    /// The key of some private messages is lost for good
+    #[value(alias = "unreadable_messages")]
+    UnreadableMessages,
+    /// You no longer make backups with hubctl
+    #[value(alias = "backup_overdue")]
+    BackupOverdue,
+}
+
+impl Acceptable {
+    pub(crate) const fn kind(self) -> Kind {
+        match self {
+            Self::UnreadableMessages => Kind::UnreadableMessages,
+            Self::BackupOverdue => Kind::BackupOverdue,
+        }
+    }
 }
 
 #[derive(Clone, Copy, Debug, Subcommand)]

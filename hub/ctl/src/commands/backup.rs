@@ -9,13 +9,16 @@ use loop_admin::AdminError;
 use loop_backup::{NewBackup, Restore, check, decrypt, import};
 
 use super::environment::Run;
-use crate::view::progress;
+use crate::view::{CheckView, progress};
 
 impl<I: Read, O: Write, E: Write> Run<I, O, E> {
     pub(super) async fn check(&mut self) -> Result<(), AdminError> {
-        let report = check(&self.admin, progress::in_items(self.is_watched())).await?;
-        self.print(&report)?;
-        report.problem().map_or(Ok(()), Err)
+        let copies = check(&self.admin, progress::in_items(self.is_watched())).await?;
+        let hubs =
+            progress::awaited("checking the hubs' files", self.is_watched(), self.admin.check_hubs()).await?;
+        let view = CheckView::new(copies, hubs);
+        self.print(&view)?;
+        view.problem().map_or(Ok(()), Err)
     }
 
     pub(super) async fn backup(&mut self, dir: &Path, without_majority: bool) -> Result<(), AdminError> {

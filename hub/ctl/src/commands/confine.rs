@@ -51,6 +51,9 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
                 "hubctl: nobody has written in a forum of this name yet; check that it is spelt right"
             )?;
         }
+        if !matches!(command, ConfineCommand::Show { .. }) {
+            self.warn_of_refusals().await?;
+        }
         let volunteers_read =
             self.admin.overview().await.ok().flatten().map(|overview| overview.volunteers_read);
         self.print(&ConfinementView { subject, volunteers_read, info })

@@ -8,7 +8,7 @@ use std::{collections::BTreeSet, io::Write, time::Duration};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use loop_admin::{Admin, AdminError};
 use loop_proto::cluster_changes::is_under_way;
-use loop_proto::v1;
+use loop_proto::{problems::Kind, v1};
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
 use super::watch::{MIGRATIONS_MAX, Shown};
@@ -105,9 +105,11 @@ async fn look(admin: &Admin, peer: u32) -> Result<Seen, AdminError> {
 }
 
 async fn drain_problem(admin: &Admin, peer: u32) -> Result<Option<String>, AdminError> {
-    let problems = admin.status().await?.health.unwrap_or_default().problems;
-    let beginning = format!("the drain of p{peer} is stuck");
-    Ok(problems.into_iter().find(|problem| problem.starts_with(&beginning)))
+    let problems = admin.diagnose(false).await?.diagnosis.unwrap_or_default().problems;
+    let subject = format!("p{peer}");
+    let stuck =
+        problems.into_iter().find(|problem| problem.is(Kind::DrainStuck) && problem.subject == subject);
+    Ok(stuck.map(|problem| problem.text))
 }
 
 /// What was seen so far.

@@ -16,6 +16,7 @@ mod folder;
 mod forum;
 mod peer_downloads;
 mod plan;
+mod problems;
 mod publish;
 mod run;
 mod site;

@@ -8,7 +8,6 @@ use std::{
 
 use clap::CommandFactory;
 use clap_complete::{Shell, generate};
-use futures::future::join_all;
 use loop_admin::{Admin, AdminError};
 use loop_backup::NextIds;
 use loop_net::{paths, settings};
@@ -38,11 +37,11 @@ use crate::{
     table::Width,
     view::{
         AccountRemoved, AccountView, AccountsView, BoundsView, ClockView, CodeRevoked, ContentView,
-        DoctorView, EvidenceView, HubInviteView, HubRemoved, HubsView, InvitationsView, InviteView,
-        JoinCodesView, LimitsView, LoginLinkView, MigrationsView, Named, PasswordReset, PeerChanged,
-        PeerTrusted, PeersView, ProjectionRebuilt, ProjectionVerified, ProjectionView,
-        RealtimeConnectionsView, RealtimeUsersView, RemovedView, SaidView, StatusView, StormView, TasksView,
-        Verdict, VerifyView, progress::awaited, sole_copies_text,
+        EvidenceView, HubInviteView, HubRemoved, HubsView, InvitationsView, InviteView, JoinCodesView,
+        LimitsView, LoginLinkView, MigrationsView, Named, PasswordReset, PeerChanged, PeerTrusted, PeersView,
+        ProjectionRebuilt, ProjectionVerified, ProjectionView, RealtimeConnectionsView, RealtimeUsersView,
+        RemovedView, SaidView, StormView, TasksView, Verdict, VerifyView, progress::awaited,
+        sole_copies_text,
     },
 };
 
@@ -113,6 +112,8 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
             Command::Erase(DataCommand::Confine(command)) => self.confine(command).await,
             Command::Erase(DataCommand::Device(command)) => self.device(command).await,
             Command::Erase(DataCommand::Archive(command)) => self.archive(command).await,
+            Command::Erase(DataCommand::Duties) => self.duties().await,
+            Command::Erase(DataCommand::Accept { problem }) => self.accept(*problem).await,
             Command::Erase(DataCommand::Check) => self.check().await,
             Command::Erase(DataCommand::Decrypt { key_file }) => self.decrypt(key_file).await,
             Command::Erase(DataCommand::Clock(command)) => self.clock(*command).await,
@@ -137,27 +138,6 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
             Command::ManPages { dir } => clap_mangen::generate_to(Args::command(), dir)
                 .map_err(|error| AdminError::Usage(format!("cannot write into {}: {error}", dir.display()))),
         }
-    }
-
-    async fn status(&mut self) -> Result<(), AdminError> {
-        let mut status = StatusView::from(self.admin.status().await?);
-        // Hubs of earlier releases have no overview, and the rest of the status has all its facts.
-        if !self.json
-            && !self.compat
-            && let Ok(Some(overview)) = self.admin.overview().await
-        {
-            status.lead_with(&overview);
-        }
-        self.print(&status)?;
-        status.unwell().map_or(Ok(()), Err)
-    }
-
-    /// Asks every hub, not only the first that answers.
-    async fn doctor(&mut self) -> Result<(), AdminError> {
-        let asked = self.admin.each().into_iter().map(|(at, hub)| async move { (at, hub.status().await) });
-        let view = DoctorView::new(&join_all(asked).await);
-        self.print(&view)?;
-        if view.is_fine() { Ok(()) } else { Err(AdminError::Unwell("see what is marked as wrong".into())) }
     }
 
     async fn tasks(&mut self, forum: Option<u32>, limit: u32) -> Result<(), AdminError> {
@@ -254,6 +234,7 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
             }
             let changes = settings.iter().map(|setting| (setting.name.clone(), setting.amount.value));
             bounds = self.admin.change_bounds(changes.collect()).await?;
+            self.warn_of_refusals().await?;
         }
         self.print(&BoundsView::from(bounds))
     }
@@ -368,6 +349,11 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
             self.confirm(&removal(&shown, &typed, sole), &typed)?;
         }
         let reply = self.admin.change_peer_state(peer, state).await?;
+        let view = PeerChanged::new(peer, state, &reply, &names);
+        // With --json, the error must be the only text on stderr.
+        if state != PeerState::Active && !(self.json && view.problem().is_some()) {
+            self.warn_of_refusals().await?;
+        }
         match command {
             PeerCommand::Drain { watch: true, wait, interval_ms, .. } => {
                 let drain =
@@ -375,7 +361,6 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
                 drain.watch(&self.admin, &names, &mut self.env.out).await
             }
             _ => {
-                let view = PeerChanged::new(peer, state, &reply, &names);
                 self.print(&view)?;
                 view.problem().map_or(Ok(()), |why| Err(AdminError::Impossible(why)))
             }

@@ -38,9 +38,10 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
 }
 
 async fn look(admin: &Admin, limit: u32) -> Result<Named<TopView>, AdminError> {
-    let status = admin.status().await?;
+    let reply = admin.diagnose(false).await?;
     let forums = admin.busiest_forums(limit).await?;
-    let view = TopView::new(status, forums, admin.peers().await?, limit as usize);
+    let view = TopView::new(reply.status.unwrap_or_default(), forums, admin.peers().await?, limit as usize)
+        .with(reply.diagnosis.unwrap_or_default());
     let titles = titles_in(admin, &view).await;
     Ok(Named::new(view, [], &Names::default()).with_titles(titles))
 }

@@ -22,7 +22,7 @@ const CLOCKS_APART_MS: u64 = 5_000;
 const INDENT: usize = 7;
 
 /// What a hub has answered, with the address at which it was asked.
-pub type Answer = (String, Result<v1::StatusReply, AdminError>);
+pub type Answer = (String, Result<v1::DiagnoseReply, AdminError>);
 
 /// What `hubctl doctor` shows.
 #[derive(Debug)]
@@ -31,16 +31,16 @@ pub struct DoctorView(Report);
 impl DoctorView {
     pub fn new(answers: &[Answer]) -> Self {
         let mut report = Report::default();
-        let all = || answers.iter().filter_map(|(_, answer)| answer.as_ref().ok());
+        let replies = || answers.iter().filter_map(|(_, answer)| answer.as_ref().ok());
+        let all = || replies().filter_map(|reply| reply.status.as_ref());
         // A hub that has answered names its own problems, so the other hubs need not quote them.
-        let is_quote =
-            |problem: &&String| all().any(|hub| problem.starts_with(&format!("h{} reports: ", hub.hub_id)));
-        let problems = all().filter_map(|status| status.health.as_ref()).flat_map(|health| &health.problems);
-        let mut told: BTreeSet<String> = problems.filter(is_quote).cloned().collect();
+        let is_quote = |problem: &&v1::Problem| all().any(|hub| hub.hub_id == problem.reported_by);
+        let quotes = replies().flat_map(problems).filter(is_quote);
+        let mut told: BTreeSet<String> = quotes.map(|problem| problem.text.clone()).collect();
         let group = all().find_map(v1::StatusReply::group);
         for (at, answer) in answers {
             let lines = match answer {
-                Ok(status) => of_hub(status, group, &mut told),
+                Ok(reply) => of_hub(reply, group, &mut told),
                 Err(error) => unanswered(error),
             };
             lines.into_iter().for_each(|line| report.add(Some(at.clone()), line));
@@ -71,7 +71,8 @@ fn unanswered(error: &AdminError) -> Vec<Line> {
 }
 
 /// That it answers, and what it says is wrong, unless another one has `told` so.
-fn of_hub(status: &v1::StatusReply, group: Option<u64>, told: &mut BTreeSet<String>) -> Vec<Line> {
+fn of_hub(reply: &v1::DiagnoseReply, group: Option<u64>, told: &mut BTreeSet<String>) -> Vec<Line> {
+    let Some(status) = &reply.status else { return Vec::new() };
     let id = status.hub_id;
     let mut lines =
         vec![Line::fine("answer", format!("h{id} answers, so hubctl's settings for it are right"))];
@@ -82,10 +83,13 @@ fn of_hub(status: &v1::StatusReply, group: Option<u64>, told: &mut BTreeSet<Stri
             "name hubs of one group only with --hub: whichever answers is asked",
         ));
     }
-    let problems = status.health.iter().flat_map(|health| &health.problems);
-    let new = problems.filter(|problem| told.insert((*problem).clone()));
-    lines.extend(new.map(|problem| Line::wrong("health", clean(problem), "")));
+    let new = problems(reply).filter(|problem| told.insert(problem.text.clone()));
+    lines.extend(new.map(|problem| Line::wrong("health", clean(&problem.text), "")));
     lines
+}
+
+fn problems(reply: &v1::DiagnoseReply) -> impl Iterator<Item = &v1::Problem> {
+    reply.diagnosis.iter().flat_map(|diagnosis| &diagnosis.problems)
 }
 
 /// What is as it should be, and what hubs do not call a problem.
@@ -204,8 +208,13 @@ mod tests {
     }
 
     fn view(answers: Vec<Result<v1::StatusReply, AdminError>>) -> DoctorView {
+        let diagnosed = |status: v1::StatusReply| v1::DiagnoseReply {
+            diagnosis: status.health.as_ref().map(v1::Diagnosis::of_sentences),
+            status: Some(status),
+            ..Default::default()
+        };
         let answers: Vec<Answer> =
-            (1..).zip(answers).map(|(at, answer)| (format!("hub{at}:9180"), answer)).collect();
+            (1..).zip(answers).map(|(at, answer)| (format!("hub{at}:9180"), answer.map(diagnosed))).collect();
         DoctorView::new(&answers)
     }
 

@@ -103,12 +103,18 @@ pub fn round_trip(rtt_us: u32) -> String {
 }
 
 impl StatusView {
-    /// Begins the text with the three answers.
-    pub fn lead_with(&mut self, overview: &v1::OverviewReply) {
-        self.overview = three_answers(overview);
-        if let Some(health) = &mut self.health {
-            health.drop_note_on_loss();
+    /// Shows the status with its problems. The text begins with the three answers if the reply has them.
+    pub fn diagnosed(reply: v1::DiagnoseReply) -> Self {
+        let mut view = Self::from(reply.status.unwrap_or_default());
+        view.health = view.health.map(|health| health.with(reply.diagnosis.unwrap_or_default()));
+        if let Some(memory) = &mut view.memory {
+            memory.counted_bytes = reply.counted_memory_bytes;
         }
+        if let Some(overview) = &reply.overview {
+            view.overview = three_answers(overview);
+            view.health.iter_mut().for_each(HealthView::drop_note_on_loss);
+        }
+        view
     }
 
     /// Why this does not serve as it should, in short; `None`: it does.
@@ -157,6 +163,9 @@ pub fn leads(status: &v1::StatusReply) -> String {
     let term = status.term;
     match status.leader {
         Some(leader) if status.leads().is_some() => format!("h{leader} leads in term {term}"),
+        Some(leader) if status.hubs.len() == 1 => {
+            format!("h{leader} is the only hub, and it has stalled (term {term})")
+        }
         Some(leader) => format!("NO MAJORITY of hubs answers; h{leader} led last, in term {term}"),
         None => format!("no hub leads (term {term}): writes wait until a majority of hubs is back"),
     }

@@ -4,6 +4,9 @@ use loop_admin::AdminError;
 use loop_proto::v1;
 use serde::Serialize;
 
+use super::View;
+use crate::table::Width;
+
 view! {
     /// Under the names `/readyz` has for it.
     #[derive(Debug, Serialize)]
@@ -25,10 +28,23 @@ view! {
         awaits_restore: bool,
         cost_of_loss: String,
         pub(super) backup_age_ms: Option<u64>,
+        problem_details: Vec<v1::Problem> = Vec::new(),
+        refused: Vec<v1::RefusedRequest> = Vec::new(),
+        duties: Vec<v1::DutyStatus> = Vec::new(),
     }
 }
 
 impl HealthView {
+    /// Adds the problems as values, from which the exit code follows.
+    pub(super) fn with(self, diagnosis: v1::Diagnosis) -> Self {
+        Self {
+            problem_details: diagnosis.problems,
+            refused: diagnosis.refused,
+            duties: diagnosis.duties,
+            ..self
+        }
+    }
+
     /// That there are problems, which [`Self::text`] tells with what to do; `None`: all is well. Whoever upgrades hub after hub must not
     /// go on while one is missed, though the others serve.
     pub fn unwell(&self) -> Option<AdminError> {
@@ -39,7 +55,7 @@ impl HealthView {
             1 => "there is a problem".to_owned(),
             _ => format!("there are {count} problems"),
         };
-        let can_all_wait = self.ready && self.not_urgent >= count as u64;
+        let can_all_wait = self.ready && !self.problem_details.iter().any(v1::Problem::is_urgent);
         Some(if can_all_wait { AdminError::NotUrgent(why) } else { AdminError::Unwell(why) })
     }
 
@@ -63,6 +79,18 @@ impl HealthView {
     }
 }
 
+/// What `hubctl accept` shows.
+#[derive(Serialize)]
+pub struct Accepted {
+    pub accepted: &'static str,
+}
+
+impl View for Accepted {
+    fn text_within(&self, _now_ms: u64, _width: Width) -> String {
+        format!("The status does not report {} until its cause comes back.\n", self.accepted)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -70,7 +98,8 @@ mod tests {
     fn view(change: impl FnOnce(&mut v1::HealthReport)) -> HealthView {
         let mut report = v1::HealthReport { ready: true, quorum: true, forums: 13, ..Default::default() };
         change(&mut report);
-        HealthView::from(report)
+        let diagnosis = v1::Diagnosis::of_sentences(&report);
+        HealthView::from(report).with(diagnosis)
     }
 
     /// A script that upgraded one hub after the other stopped the second one while the first was down.

@@ -17,6 +17,8 @@ view! {
     pub struct MemoryView from memory: v1::MemoryStatus {
         budget_bytes: u64,
         resident_bytes: Option<u64>,
+        /// The part of that which counts against the budget. The rest is program code, which the system can drop.
+        pub(super) counted_bytes: Option<u64> = None,
         state_bytes: u64,
         #[serde(skip)]
         largest: Vec<String> = largest_tables(&memory.parts),
@@ -34,7 +36,7 @@ impl MemoryView {
     pub fn line(&self) -> String {
         format!(
             "memory    {} of {}; windows {}; replicated state {} ({})",
-            self.resident_bytes.map_or_else(|| "?".to_owned(), size),
+            self.counted_bytes.or(self.resident_bytes).map_or_else(|| "?".to_owned(), size),
             size(self.budget_bytes),
             size(self.parts.get(WINDOWS).copied().unwrap_or(0)),
             size(self.state_bytes),

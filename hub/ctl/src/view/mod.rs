@@ -19,6 +19,7 @@ mod decrypted;
 mod devices;
 mod doctor;
 mod drain;
+mod duties;
 mod erasure;
 mod events;
 mod evidence;
@@ -59,18 +60,21 @@ pub use changed::{
     ForumClosed, HubRemoved, Invited, OwnerChanged, PasswordReset, PeerChanged, PeerTrusted, Posted,
     ReplicasChanged, WritersChanged, sole_copies_text,
 };
+pub use check::CheckView;
 pub use clock::ClockView;
 pub use confinement::ConfinementView;
 pub use content::{Change, ContentView, DownloadsView, PublishedView, RemovedView};
 pub use devices::DevicesView;
 pub use doctor::DoctorView;
 pub use drain::{DrainView, Moving};
+pub use duties::DutiesView;
 pub use erasure::{ErasedView, RetentionView, ScrubView};
 pub use events::{EventView, EventsView, Scene};
 pub use evidence::EvidenceView;
 pub use forums::{ForumView, ForumsView};
 pub use gap::{GapView, LossAccepted};
 pub use group::{HubsView, StatusView};
+pub use health::Accepted;
 pub use invitations::{InvitationsView, declined};
 pub use join_codes::{CodeRevoked, HubInviteView, InviteView, JoinCodesView};
 pub use limits::LimitsView;

@@ -78,6 +78,11 @@ impl TopView {
         }
     }
 
+    /// Adds the problems as values.
+    pub fn with(self, diagnosis: v1::Diagnosis) -> Self {
+        Self { health: self.health.map(|health| health.with(diagnosis)), ..self }
+    }
+
     fn head(&self) -> String {
         let health = self.health.as_ref().map(HealthView::text).unwrap_or_default();
         let Self { leads, connected_peers: peers, open_tasks: waiting, .. } = self;

@@ -212,6 +212,7 @@ impl Dashboard {
                 self.newest.forget().await;
                 respond(outcome)
             }
+            "/api/peer/preview" => respond(self.preview(parts, form).await),
             "/api/peer" | "/api/plan" | "/api/move" | "/api/reverse" => {
                 match Order::read(path, &parts.headers, form) {
                     Ok(order) => self.carry_out(order).await,
@@ -228,6 +229,12 @@ impl Dashboard {
         let Some(place) = self.places.take(from) else { return answer::crowded() };
         let events = self.newest.clone().follow(self.desk.clone(), place);
         answer::event_stream(events.take_until(self.down.clone().cancelled_owned()).boxed())
+    }
+
+    /// Says what visitors could no longer do after the same order at `/api/peer`.
+    async fn preview(&self, parts: &Parts, form: &[u8]) -> Result<Vec<u8>, Status> {
+        let (peer, state) = orders::peer_state(&parts.headers, form)?;
+        Ok(view::preview(&setup::service(&*self.desk)?.preview_peer_state(peer, state).await))
     }
 
     async fn carry_out(&self, order: Order) -> Answer {

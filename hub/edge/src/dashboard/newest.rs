@@ -5,6 +5,7 @@ use std::{sync::Arc, time::Duration};
 use bytes::Bytes;
 use futures::stream::{self, BoxStream, StreamExt};
 use loop_net::places::Place;
+use loop_proto::v1;
 use tokio::{
     sync::Mutex,
     time::{Instant, sleep},
@@ -53,13 +54,16 @@ impl Newest {
         if let Some(made) = newest.as_ref().filter(|made| Instant::now() < made.until) {
             return made.json.clone();
         }
-        let status = desk.status().await;
+        let v1::DiagnoseReply { status, overview, diagnosis, .. } = diagnose(desk).await;
+        let status = status.unwrap_or_default();
+        let diagnosis = diagnosis.unwrap_or_default();
         let began = Instant::now();
         let peers = desk.peers().await;
         let pause = began.elapsed() * PAUSE_FACTOR;
-        let mut summary = view::summary(&status, peers, &desk.moves(view::MOVES_ASKED), &desk.evidence());
-        if let (Some(setup), Some(health)) = (desk.setup(), &status.health) {
-            summary["overview"] = view::overview(&setup.overview(health));
+        let mut summary =
+            view::summary(&status, &diagnosis, peers, &desk.moves(view::MOVES_ASKED), &desk.evidence());
+        if let (Some(setup), Some(overview)) = (desk.setup(), overview) {
+            summary["overview"] = view::overview(&overview);
             summary["archive"] = view::archive(setup.archive_copies());
         }
         summary["events"] = self.recorder.events();
@@ -85,4 +89,13 @@ impl Newest {
         });
         events.take_until(sleep(FOLLOWED_FOR)).boxed()
     }
+}
+
+async fn diagnose(desk: &dyn Desk) -> v1::DiagnoseReply {
+    if let Some(setup) = desk.setup() {
+        return setup.diagnose().await;
+    }
+    let status = desk.status().await;
+    let diagnosis = status.health.as_ref().map(v1::Diagnosis::of_sentences);
+    v1::DiagnoseReply { status: Some(status), diagnosis, ..Default::default() }
 }

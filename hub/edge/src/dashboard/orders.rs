@@ -81,14 +81,19 @@ impl Order {
                 let ReverseOrder { forum: forum_id } = serde_json::from_slice(body).map_err(malformed)?;
                 Ok(Self::Reverse(ReverseForumRequest { forum_id, ..Default::default() }))
             }
-            _ => {
-                let PeerOrder { peer, state } = serde_json::from_slice(body).map_err(malformed)?;
-                let state = STATES.into_iter().find(|known| known.word() == state);
-                let unknown = || Status::invalid_argument("a state is active, paused or draining");
-                Ok(Self::Peer(peer, state.ok_or_else(unknown)?))
-            }
+            _ => peer_state(headers, body).map(|(peer, state)| Self::Peer(peer, state)),
         }
     }
+}
+
+/// Reads which state a peer is to get.
+pub fn peer_state(headers: &HeaderMap, body: &[u8]) -> Result<(u32, PeerState), Status> {
+    require_json(headers)?;
+    let PeerOrder { peer, state } =
+        serde_json::from_slice(body).map_err(|error| Status::invalid_argument(error.to_string()))?;
+    let state = STATES.into_iter().find(|known| known.word() == state);
+    let unknown = || Status::invalid_argument("a state is active, paused or draining");
+    Ok((peer, state.ok_or_else(unknown)?))
 }
 
 pub fn require_json(headers: &HeaderMap) -> Result<(), Status> {

@@ -40,6 +40,7 @@ impl Recorder {
         let mut reading = Reading::parse(&metrics.render());
         let mut read_at = Instant::now();
         loop {
+            setup.wait_out_stall().await;
             let began = Instant::now();
             let snapshot = setup.snapshot();
             let connected_peers = snapshot.status.connected_peers;

@@ -1,6 +1,6 @@
 //! What operators see, as JSON under the names that `hubctl --json` has for it. Bounded, however large the group is. Pure.
 
-use loop_proto::{ids::ForumKey, v1};
+use loop_proto::{ids::ForumKey, problems::refusals_in_words, v1};
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -20,6 +20,7 @@ pub const MOVES_ASKED: u32 = MOVES_MAX as u32 + 1;
 /// All but the forums.
 pub fn summary(
     status: &v1::StatusReply,
+    diagnosis: &v1::Diagnosis,
     mut peers: Vec<v1::PeerInfo>,
     moves: &[v1::InvitationInfo],
     evidence: &[v1::EvidenceInfo],
@@ -49,7 +50,7 @@ pub fn summary(
             "for_mail": outbox.for_mail,
             "for_webhooks": outbox.for_webhooks,
         })),
-        "health": status.health.as_ref().map(Health::from),
+        "health": status.health.as_ref().map(|health| Health::new(health, diagnosis)),
         "hubs": status.hubs.iter().map(|hub| hub_of(hub, status)).collect::<Value>(),
         "peers_left_out": peers.len().saturating_sub(PEERS_MAX),
         "peers": peers.iter().take(PEERS_MAX).map(peer_of).collect::<Value>(),
@@ -99,7 +100,8 @@ pub fn overview(overview: &v1::OverviewReply) -> Value {
     json!({
         "state": overview.state,
         "working": overview.working,
-        "is_safe": overview.is_safe,
+        "is_safe": overview.is_safe && !overview.is_beside_hubs,
+        "new_server": overview.new_server,
         "loss": overview.loss,
         "next_step": overview.next_step,
         "next": overview.next,
@@ -111,6 +113,11 @@ pub fn overview(overview: &v1::OverviewReply) -> Value {
         "has_downloads": overview.has_downloads,
         "public_url": overview.public_url,
     })
+}
+
+/// Says what an order would keep visitors from. Each clause follows "Visitors cannot".
+pub fn preview(refused: &[v1::RefusedRequest]) -> Vec<u8> {
+    json(&json!({ "refused": refused, "clauses": refusals_in_words(refused) }))
 }
 
 /// Describes the archive, which has no list of copies while it is off.
@@ -283,7 +290,7 @@ mod tests {
     use super::*;
 
     fn told(status: &v1::StatusReply, peers: Vec<v1::PeerInfo>) -> serde_json::Value {
-        summary(status, peers, &[], &[])
+        summary(status, &v1::Diagnosis::default(), peers, &[], &[])
     }
 
     #[test]

@@ -68,7 +68,7 @@ pub fn unserved(error: &CallError) -> Status {
     }
     let is_bound = matches!(error, CallError::Full(_) | CallError::TooManyTries(_) | CallError::TooFast(_));
     let code = if is_bound { Code::ResourceExhausted } else { Code::Unavailable };
-    told(code, error.to_string(), reason(error), Some(error.retry_after_s()))
+    told(code, error.to_string(), error.reason(), Some(error.retry_after_s()))
 }
 
 fn denied(denial: &Denial) -> Status {
@@ -94,30 +94,11 @@ pub fn of_site(error: &SiteError) -> Status {
     }
 }
 
-/// As forum.proto lists them.
-const fn reason(error: &CallError) -> &'static str {
-    match error {
-        CallError::Overloaded => "OVERLOADED",
-        CallError::NoLeader => "NO_LEADER",
-        CallError::NoPeer => "NO_PEER",
-        CallError::Timeout => "TIMEOUT",
-        CallError::Pending => "PENDING",
-        CallError::Indeterminate => "INDETERMINATE",
-        CallError::TooManyTries(_) => "TOO_MANY_TRIES",
-        CallError::TooFast(_) => "TOO_FAST",
-        CallError::Upgrading => "UPGRADING",
-        CallError::Full(_) => "FULL",
-        CallError::DiskFull => "DISK_FULL",
-        CallError::NotNow(_) => "NOT_NOW",
-        CallError::Denied(denial) => denial.reason(),
-    }
-}
-
 /// Somebody watches already in every place there is.
 pub fn crowded() -> Status {
     let why = "this hub has as many streams as it can have: try another one";
     let error = CallError::Overloaded;
-    told(Code::ResourceExhausted, why.to_owned(), reason(&error), Some(error.retry_after_s()))
+    told(Code::ResourceExhausted, why.to_owned(), error.reason(), Some(error.retry_after_s()))
 }
 
 /// The hub does not go on with a stream.

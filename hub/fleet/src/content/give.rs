@@ -87,7 +87,7 @@ impl Content {
             let holders = self.hand_out_now(upload, lease).await;
             if !holders.is_empty()
                 || began_at.elapsed() >= ROOM_WITHIN
-                || !self.may_get_room(upload.body.len() as u64)
+                || !self.log.read(|state| self.may_get_room(state, upload.body.len() as u64))
             {
                 return holders;
             }
@@ -96,12 +96,15 @@ impl Content {
     }
 
     /// Whether there is a trusted peer to make room on, and volunteers who could take its files.
-    fn may_get_room(&self, bytes: u64) -> bool {
-        self.log.read(|state| {
-            let takers =
-                state.peers().filter(|peer| !peer.is_trusted() && self.takes_files(state, peer, bytes));
-            state.trusted_peers().any(|peer| self.takes_files(state, peer, 0)) && are_enough(takers)
-        })
+    fn may_get_room(&self, state: &HubState, bytes: u64) -> bool {
+        let takers = state.peers().filter(|peer| !peer.is_trusted() && self.takes_files(state, peer, bytes));
+        state.trusted_peers().any(|peer| self.takes_files(state, peer, 0)) && are_enough(takers)
+    }
+
+    /// Returns whether a new image of this size would find a peer in this state, at once or after an eviction. It asks no peer.
+    #[doc(hidden)]
+    pub fn would_take_image(&self, state: &HubState, bytes: u64) -> bool {
+        !self.candidates_in(state, UNNAMED_PATH, bytes).is_empty() || self.may_get_room(state, bytes)
     }
 
     async fn hand_out_now(&self, upload: &Upload, lease: bool) -> Vec<PeerId> {
@@ -207,26 +210,26 @@ impl Content {
 
     /// Peers that may be asked to keep the file of this path and size.
     fn candidates(&self, path: &str, size: u64) -> Vec<Candidate> {
+        self.log.read(|state| self.candidates_in(state, path, size))
+    }
+
+    fn candidates_in(&self, state: &HubState, path: &str, size: u64) -> Vec<Candidate> {
         let image_bytes = if is_picture(path) { size } else { 0 };
-        self.log.read(|state| {
-            let candidate = |peer: &Peer| {
-                let (owner, by_token) = (peer.owner.clone(), peer.by_token.is_some());
-                Candidate { peer: peer.id, owner, by_token, is_anchor: peer.is_anchor() }
-            };
-            let is_restricted = needs_trusted_peer(state, path);
-            // A trusted peer is asked even if it loses files, because new images may have no other place.
-            let allowed = state
-                .peers()
-                .filter(|peer| peer.is_trusted() || !(is_restricted || self.loses_files(peer.id)));
-            let with_room: Vec<&Peer> =
-                allowed.filter(|peer| self.has_room(state, peer, image_bytes)).collect();
-            // A new image can begin nowhere else, and leaves a draining peer once it is public.
-            let is_last_resort = path == UNNAMED_PATH
-                && is_restricted
-                && with_room.iter().all(|peer| peer.state != PeerState::Active);
-            let taking = if is_last_resort { PeerState::Draining } else { PeerState::Active };
-            with_room.into_iter().filter(|peer| peer.state == taking).map(candidate).collect()
-        })
+        let candidate = |peer: &Peer| {
+            let (owner, by_token) = (peer.owner.clone(), peer.by_token.is_some());
+            Candidate { peer: peer.id, owner, by_token, is_anchor: peer.is_anchor() }
+        };
+        let is_restricted = needs_trusted_peer(state, path);
+        // A trusted peer is asked even if it loses files, because new images may have no other place.
+        let allowed =
+            state.peers().filter(|peer| peer.is_trusted() || !(is_restricted || self.loses_files(peer.id)));
+        let with_room: Vec<&Peer> = allowed.filter(|peer| self.has_room(state, peer, image_bytes)).collect();
+        // A new image can begin nowhere else, and leaves a draining peer once it is public.
+        let is_last_resort = path == UNNAMED_PATH
+            && is_restricted
+            && with_room.iter().all(|peer| peer.state != PeerState::Active);
+        let taking = if is_last_resort { PeerState::Draining } else { PeerState::Active };
+        with_room.into_iter().filter(|peer| peer.state == taking).map(candidate).collect()
     }
 
     /// Whether a peer is connected, is to hold something, and has room for a file and for so many bytes of images.

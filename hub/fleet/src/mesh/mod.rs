@@ -12,6 +12,8 @@ pub mod connection;
 pub mod hub_problems;
 mod keep;
 mod links;
+#[doc(hidden)]
+pub mod machines;
 mod meetings;
 mod missing_files;
 pub mod news;

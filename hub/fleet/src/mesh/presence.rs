@@ -148,6 +148,9 @@ pub struct Presence {
     /// The problems that other hubs have reported of themselves.
     #[doc(hidden)]
     pub hub_problems: super::hub_problems::HubProblems,
+    /// The machines that this hub and its peers run on.
+    #[doc(hidden)]
+    pub machines: super::machines::Machines,
     /// The copies that show what a recovery has lost.
     pub(crate) witnesses: super::witnesses::Witnesses,
 }
@@ -407,6 +410,13 @@ impl Presence {
         ids.sort_unstable();
         ids.dedup();
         ids.into_iter().filter_map(|peer| Some((peer, inner.find(peer)?))).collect()
+    }
+
+    /// Returns the peers that run on the machine of any hub, or did so when this hub last saw them.
+    #[doc(hidden)]
+    pub fn peers_beside_hubs(&self) -> BTreeSet<PeerId> {
+        let is_at_other_hub = |peer| matches!(self.find(peer), Some(PeerLocation::Remote { .. }));
+        self.machines.beside_hubs(&self.hub_problems.current(), is_at_other_hub)
     }
 }
 

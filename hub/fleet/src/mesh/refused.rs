@@ -18,6 +18,8 @@ const CAUSES: usize = Cause::Stranger as usize + 1;
 /// Why a peer was turned away.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Cause {
+    /// It has said that its database is gone.
+    NoDatabase,
     /// It has followed a log further than this server's reaches.
     Ahead,
     /// It is removed, suspended or expired.
@@ -34,6 +36,7 @@ impl Cause {
     /// `None`: the failure is no refusal. The probes of `loop-peer doctor`, for example, end as invalid arguments.
     fn of(peer: Option<PeerId>, code: Code) -> Option<Self> {
         let cause = match code {
+            Code::DataLoss => Self::NoDatabase,
             Code::FailedPrecondition => Self::Ahead,
             Code::PermissionDenied => Self::Unwanted,
             Code::AlreadyExists => Self::Copy,
@@ -58,6 +61,13 @@ pub struct Refusal {
     pub at: Instant,
 }
 
+impl Refusal {
+    /// A lost database stays lost if the volunteer switches the peer off.
+    fn is_kept(&self) -> bool {
+        self.cause == Cause::NoDatabase || self.at.elapsed() < KEPT_FOR
+    }
+}
+
 /// The recent refusals of one hub.
 #[derive(Default)]
 pub struct RefusedPeers(Mutex<BTreeMap<(Cause, Option<PeerId>), Refusal>>);
@@ -67,7 +77,7 @@ impl RefusedPeers {
     pub(crate) fn note(&self, peer: Option<PeerId>, status: &Status) {
         let Some(cause) = Cause::of(peer, status.code()) else { return };
         let mut all = self.0.lock();
-        all.retain(|_, refusal| refusal.at.elapsed() < KEPT_FOR);
+        all.retain(|_, refusal| refusal.is_kept());
 
         let reason = status.message().to_owned();
         if !all.contains_key(&(cause, peer)) {
@@ -86,7 +96,14 @@ impl RefusedPeers {
 
     /// The refusals, in the order of their causes.
     pub fn recent(&self) -> Vec<Refusal> {
-        self.0.lock().values().filter(|refusal| refusal.at.elapsed() < KEPT_FOR).cloned().collect()
+        self.0.lock().values().filter(|refusal| refusal.is_kept()).cloned().collect()
+    }
+
+    /// Returns the peers that have said that their database is gone, and forgets those that have been let in since, by any hub.
+    pub fn without_database(&self, is_connected: impl Fn(PeerId) -> bool) -> Vec<PeerId> {
+        let mut all = self.0.lock();
+        all.retain(|(cause, peer), _| *cause != Cause::NoDatabase || !peer.is_some_and(&is_connected));
+        all.keys().filter_map(|(cause, peer)| peer.filter(|_| *cause == Cause::NoDatabase)).collect()
     }
 
     /// How many are kept, and how many can be.
@@ -112,5 +129,14 @@ mod tests {
 
         tokio::time::advance(KEPT_FOR).await;
         assert!(refused.recent().is_empty());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_lost_database_is_remembered_until_its_peer_is_back() {
+        let refused = RefusedPeers::default();
+        refused.note(PeerId::new(2), &Status::data_loss("gone"));
+        tokio::time::advance(KEPT_FOR * 100).await;
+        assert_eq!((refused.without_database(|_| false).len(), refused.recent().len()), (1, 1));
+        assert!(refused.without_database(|_| true).is_empty() && refused.recent().is_empty());
     }
 }

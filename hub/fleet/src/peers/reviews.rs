@@ -64,9 +64,10 @@ async fn prepare(cx: &PeersContext, peer: PeerId, leaves: bool) -> Option<()> {
 async fn review(cx: &PeersContext, connection: &PeerConnection, asked_at_ms: u64) -> Option<v1::Review> {
     let peer = connection.peer;
     let cursors = cx.mesh.presence.cursors();
+    let beside_hubs = cx.mesh.presence.peers_beside_hubs();
     let (sole, drains) = cx.log.read(|state| {
         let drains = state.peer(peer).is_some_and(|known| known.state == PeerState::Draining);
-        (dependents(state, cursors, [peer].into()), drains)
+        (dependents(state, cursors, [peer].into(), beside_hubs), drains)
     });
     let handover = drains.then(|| handover(cx, connection));
     let walk = move || {
@@ -84,6 +85,7 @@ fn handover(
 ) -> impl FnOnce(Option<Protection>) -> v1::Handover + use<> {
     let peer = connection.peer;
     let (config, connected, now_ms) = (cx.config.clone(), cx.mesh.presence.everyone(), cx.log.now().0);
+    let beside_hubs = cx.mesh.presence.peers_beside_hubs();
     let lost = connection.missing_files.lock().lost.clone();
     let (state, files) = cx.log.read(|state| {
         let mut survivors = successors(state, &connected);
@@ -105,7 +107,11 @@ fn handover(
         let needs_complete_copy = state.is_archive_only(peer)
             && matches!(protection, Some(Protection::Uncertain | Protection::Unfinished));
         let is_successor = |(other, at): &(PeerId, PeerLocation)| {
-            takes_archive(&state, *other, at) && (!needs_complete_copy || state.is_archive_only(*other))
+            // A copy on a hub's machine does not replace one that would outlive the hubs.
+            let is_as_far = !beside_hubs.contains(other) || beside_hubs.contains(&peer);
+            takes_archive(&state, *other, at)
+                && is_as_far
+                && (!needs_complete_copy || state.is_archive_only(*other))
         };
         let can_pass_on = protection != Some(Protection::Damaged) && connected.iter().any(is_successor);
         let stuck = v1::Dependents {

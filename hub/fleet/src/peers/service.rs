@@ -78,7 +78,19 @@ impl PeerService for PeerGrpc {
     ) -> Result<Response<Self::WorkStream>, Status> {
         let peer = caller(&request)?;
         self.cx.allowance.connects(peer)?;
-        let place = request.extensions().get::<CameFrom>().and_then(|CameFrom(from)| counted(from.ip()));
+        if request.metadata().contains_key(credentials::NO_DATABASE) {
+            return Err(Status::data_loss("its database is gone from its data folder"));
+        }
+        let address = request.extensions().get::<CameFrom>().map(|CameFrom(from)| from.ip().to_canonical());
+        let machine =
+            request.metadata().get(credentials::MACHINE).and_then(|id| id.to_str().ok()?.parse().ok());
+        self.cx.mesh.presence.machines.note(
+            peer,
+            machine,
+            address.is_some_and(|address| address.is_loopback()),
+        );
+
+        let place = address.and_then(counted);
         let lines = request.extensions().get::<Lines>().cloned().unwrap_or_default();
         let secret = credentials::peer(request.metadata()).map(|(_, secret)| secret_hash(&secret));
         let from = (peer, secret, place);

@@ -5,7 +5,7 @@ use std::{cmp::Reverse, collections::BTreeMap, sync::Arc, time::Duration};
 use loop_atomjump::Fallback;
 use loop_hub_consensus::log::AgreedLog;
 use loop_proto::ids::{ForumId, PeerId};
-use loop_raft_store::machine::{Holdings, Peer, PeerState};
+use loop_raft_store::machine::{Holdings, HubState, Peer, PeerState};
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
@@ -86,41 +86,58 @@ impl Placement {
         let now = Instant::now();
         if counts.counted_at.is_none_or(|at| now.duration_since(at) >= COUNTED_FOR) {
             let now_ms = self.log.now().0;
-            *counts = self.log.read(|state| {
-                let outcomes = Outcomes::of(state, now_ms);
-                let by_peer = state.peers().map(|peer| (peer.id, state.holdings(peer.id))).collect();
-                Counts { counted_at: Some(now), by_peer, outcomes }
+            *counts = self.log.read(|state| Counts {
+                counted_at: Some(now),
+                by_peer: holdings(state),
+                outcomes: Outcomes::of(state, now_ms),
             });
         }
-        let candidates = self.log.read(|state| {
-            let patience = self.policy.patience(state);
-            let of = |peer: &Peer| candidate(peer, present.get(&peer.id), &counts, &patience);
-            let allowed = state.peers().filter(|peer| peer.is_trusted() || !is_confined);
-            let mut candidates: Vec<Candidate> = allowed.filter_map(of).collect();
-
-            // Peers that would soon evict the forum are left out while enough others can be counted on.
-            let has_room = |candidate: &Candidate| {
-                let space = present.get(&candidate.id).and_then(|at| at.space(candidate.is_anchor));
-                space.is_none_or(|space| !space.has_reached(Watermark::Recall))
-            };
-            let firm = || {
-                candidates.iter().filter(|other| !other.away && other.standing == u32::MAX && has_room(other))
-            };
-            if !is_confined
-                && firm().count() >= self.policy.replicas
-                && are_enough(firm().filter_map(|other| state.peer(other.id)))
-            {
-                candidates.retain(has_room);
-            }
-            candidates
-        });
-        let mut chosen = pick(candidates, self.policy.replicas);
-        chosen.sort_by_key(|peer| !(self.policy.plugin_peers.contains(peer) && present.contains_key(peer)));
+        let chosen = self.log.read(|state| self.choose_in(state, is_confined, &present, &counts));
         for (at, peer) in chosen.iter().enumerate() {
             let count = counts.by_peer.entry(*peer).or_default();
             count.replicas += 1;
             count.primaries += usize::from(at == 0);
         }
+        chosen
+    }
+
+    /// Returns peers that could take a new forum in this state, and counts nothing. It is empty if [`Self::choose_for`] would be.
+    #[doc(hidden)]
+    pub fn try_choose(&self, state: &HubState, is_confined: bool) -> Vec<PeerId> {
+        let present = self.presence.everyone().into_iter().collect();
+        // The outcomes of earlier copies only change the order of the peers.
+        let counts = Counts { by_peer: holdings(state), ..Counts::default() };
+        self.choose_in(state, is_confined, &present, &counts)
+    }
+
+    fn choose_in(
+        &self,
+        state: &HubState,
+        is_confined: bool,
+        present: &BTreeMap<PeerId, PeerLocation>,
+        counts: &Counts,
+    ) -> Vec<PeerId> {
+        let patience = self.policy.patience(state);
+        let of = |peer: &Peer| candidate(peer, present.get(&peer.id), counts, &patience);
+        let allowed = state.peers().filter(|peer| peer.is_trusted() || !is_confined);
+        let mut candidates: Vec<Candidate> = allowed.filter_map(of).collect();
+
+        // Peers that would soon evict the forum are left out while enough others can be counted on.
+        let has_room = |candidate: &Candidate| {
+            let space = present.get(&candidate.id).and_then(|at| at.space(candidate.is_anchor));
+            space.is_none_or(|space| !space.has_reached(Watermark::Recall))
+        };
+        let firm =
+            || candidates.iter().filter(|other| !other.away && other.standing == u32::MAX && has_room(other));
+        if !is_confined
+            && firm().count() >= self.policy.replicas
+            && are_enough(firm().filter_map(|other| state.peer(other.id)))
+        {
+            candidates.retain(has_room);
+        }
+
+        let mut chosen = pick(candidates, self.policy.replicas);
+        chosen.sort_by_key(|peer| !(self.policy.plugin_peers.contains(peer) && present.contains_key(peer)));
         chosen
     }
 
@@ -166,6 +183,10 @@ impl Placement {
         });
         away.is_some_and(|peers| self.presence.find_all(peers).is_empty())
     }
+}
+
+fn holdings(state: &HubState) -> BTreeMap<PeerId, Holdings> {
+    state.peers().map(|peer| (peer.id, state.holdings(peer.id))).collect()
 }
 
 /// The peer, if it takes forums and has room for one.

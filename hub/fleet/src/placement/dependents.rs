@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use loop_hub_consensus::log::AgreedLog;
 use loop_proto::{
     ids::PeerId,
+    problems::Kind,
     v1::{self, ArchiveCondition},
 };
 use loop_raft_store::machine::{ContentFile, Forum, HubState};
@@ -27,10 +28,12 @@ pub(crate) fn dependents(
     state: &HubState,
     mut cursors: BTreeMap<PeerId, u64>,
     without: BTreeSet<PeerId>,
+    beside_hubs: BTreeSet<PeerId>,
 ) -> impl FnOnce() -> (v1::Dependents, Option<Protection>) + use<> {
     cursors.retain(|peer, _| !without.contains(peer) && !state.is_removed(*peer));
     let files = Survivors::new(state, cursors.keys().copied().collect(), 1).loss_of(state, without.clone());
-    let protection = state.has_archive().then(|| protection_without(state, cursors.clone(), without.clone()));
+    let protection =
+        state.has_archive().then(|| protection_without(state, cursors.clone(), without.clone(), beside_hubs));
     let state = state.holders_only();
     move || {
         let is_needed = |forum: &Forum, peer| {
@@ -59,6 +62,7 @@ fn protection_without(
     state: &HubState,
     others: BTreeMap<PeerId, u64>,
     without: BTreeSet<PeerId>,
+    beside_hubs: BTreeSet<PeerId>,
 ) -> impl FnOnce() -> Option<Protection> + use<> {
     let published = state.manifest().clone();
     let images = state.uploads().clone();
@@ -86,7 +90,7 @@ fn protection_without(
             }
         }
 
-        let mut loss = Loss::new(&state, forums, files);
+        let mut loss = Loss { beside_hubs, ..Loss::new(&state, forums, files) };
         for copy in &mut loss.copies {
             if !PeerId::new(copy.peer_id).is_some_and(|peer| connected.contains(&peer)) {
                 copy.set_condition(ArchiveCondition::Away);
@@ -96,34 +100,38 @@ fn protection_without(
     }
 }
 
-/// Tells the operator of peers at or near their monthly limit of traffic. It is a problem if their pause would take something away.
-pub fn add_traffic_limits(report: &mut v1::HealthReport, log: &AgreedLog, presence: &Presence) {
+/// Adds notes about peers at or near their monthly limit of traffic. Returns a problem if their pause would take something away.
+#[doc(hidden)]
+pub fn traffic_limits(notes: &mut Vec<String>, log: &AgreedLog, presence: &Presence) -> Option<v1::Problem> {
     let (cursors, limited) = (presence.cursors(), presence.near_traffic_limit(log.now().0));
     let (here, away): (BTreeSet<PeerId>, BTreeSet<PeerId>) =
         limited.into_iter().partition(|peer| cursors.contains_key(peer));
     if !away.is_empty() {
-        report.notes.push(format!(
+        notes.push(format!(
             "away at or near the monthly limit of traffic (loop-peer --max-traffic): {}. A peer that has reached it returns next month",
             names(&away)
         ));
     }
     if here.is_empty() {
-        return;
+        return None;
     }
 
     let warning =
         format!("{} will soon pause at the monthly limit of traffic (loop-peer --max-traffic)", names(&here));
-    let (sole, _) = log.read(|state| dependents(state, cursors, here))();
+    let subject = names(&here);
+    let beside_hubs = presence.peers_beside_hubs();
+    let (sole, _) = log.read(|state| dependents(state, cursors, here, beside_hubs))();
     if sole == v1::Dependents::default() {
-        return report.notes.push(format!("{warning}; other peers have all that is there"));
+        notes.push(format!("{warning}; other peers have all that is there"));
+        return None;
     }
     let archive = if sole.archive { ", and data that a recovery from the archive needs" } else { "" };
-    report.problems.push(format!(
+    let text = format!(
         "{warning}, with the only reachable copies of {} forums and {} files{archive}: add or start a peer, or ask the volunteer to raise \
          the limit",
         sole.forums, sole.files
-    ));
-    report.not_urgent += 1;
+    );
+    Some(Kind::PeerTrafficLimit.problem(text).about(subject))
 }
 
 fn names(peers: &BTreeSet<PeerId>) -> String {

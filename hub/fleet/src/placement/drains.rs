@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use loop_hub_consensus::log::AgreedLog;
-use loop_proto::ids::PeerId;
+use loop_proto::{ids::PeerId, problems, v1};
 use loop_raft_store::machine::{ContentFile, HubState, PeerState, Upload};
 
 use super::{
@@ -19,7 +19,8 @@ use crate::{
 const NAMED_MAX: usize = 3;
 
 /// Says which drains are stuck, and what to do. Makes no forecast while no draining peer has a copy.
-pub fn stuck_drains(policy: &Policy, log: &AgreedLog, mesh: &Mesh) -> Option<String> {
+#[doc(hidden)]
+pub fn stuck_drain_problem(policy: &Policy, log: &AgreedLog, mesh: &Mesh) -> Option<v1::Problem> {
     let (state, draining) = log.read(|state| {
         let draining = state.peers().filter(|peer| peer.state == PeerState::Draining).map(|peer| peer.id);
         let draining: Vec<PeerId> = draining.filter(|peer| state.holdings(*peer).replicas > 0).collect();
@@ -34,12 +35,13 @@ pub fn stuck_drains(policy: &Policy, log: &AgreedLog, mesh: &Mesh) -> Option<Str
         names.splice(NAMED_MAX.., ["others".to_owned()]);
     }
     let more = if stuck.len() > 1 { " and other forums" } else { "" };
-    Some(format!(
+    let text = format!(
         "the drain of {} is stuck: no other peer can take {}{more} (`hubctl plan` shows why); add or start a peer, or \
          cancel the drain with `hubctl peer resume {first}`",
         names.join(", "),
         blocked.forum
-    ))
+    );
+    Some(problems::Kind::DrainStuck.problem(text).about(names.join(", ")))
 }
 
 /// Returns the peers that could take over files, with the room that they have.

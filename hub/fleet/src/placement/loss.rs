@@ -3,20 +3,26 @@
 //! Status, the dashboard, `archive status`, `archive wait` and `archive drill` all report this one result. `loop-peer leave`
 //! and "safe to switch off" ask what it would be without a peer.
 
+mod sentences;
+
 use std::collections::BTreeSet;
 
-use loop_atomjump::dates;
 use loop_proto::{
     breakage::Bug,
     ids::PeerId,
     v1::{self, ArchiveCondition},
-    words::counted,
 };
 use loop_raft_store::machine::{ContentFile, Forum, HubState, Peer, level};
 
 /// The leader notes this as the failure of a leaving peer's copy. Other hubs learn from it that there is damage.
 pub const KEPT_FOR_REPAIR: &str =
     "it may have the last good copy of damaged data, which `hubctl check` lists";
+
+const DAY_MS: u64 = 86_400_000;
+/// So many backups on different days are taken for a schedule.
+const REGULAR_FROM: usize = 3;
+/// Without a schedule, a server that has no archive is reminded when its backup is this old.
+const LONE_BACKUP_AGE_MAX_MS: u64 = 14 * DAY_MS;
 
 /// A number of forums and of files. An image has two files.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -30,6 +36,8 @@ pub struct Amount {
 pub struct Unarchived {
     pub all: u64,
     pub offline: u64,
+    /// The only connected holders of these are on the hubs' machines.
+    pub beside_hubs: u64,
 }
 
 impl Unarchived {
@@ -73,8 +81,27 @@ pub struct Loss {
     pub leaving: Vec<u32>,
     pub hubs: usize,
     pub has_volunteers: bool,
+    /// These peers run on the hubs' machines, and would be lost with them.
+    pub beside_hubs: BTreeSet<PeerId>,
+    /// Of `at_volunteers`, this part is connected only through such peers.
+    pub only_beside_hubs: Amount,
+    /// This says which forums would outlive the hubs' machines without an archive.
+    pub forums: ForumCopies,
     /// The time of the last verified backup, or 0 if there is none.
     pub backup_at_ms: u64,
+    /// The times of the latest backups, the oldest first.
+    pub backups_ms: Vec<u64>,
+    /// The operator has accepted that no backup follows the last one.
+    pub has_ended_backups: bool,
+    pub now_ms: u64,
+}
+
+/// Counts forums by whether a peer on another machine has a copy. A peer that has lost its database has none.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ForumCopies {
+    pub elsewhere: u64,
+    /// These have no such copy, although they are not confined.
+    pub only_with_hubs: u64,
 }
 
 /// How well the data is protected, from best to worst.
@@ -106,6 +133,7 @@ impl Loss {
         // Below this level, the leader may be of a version that gives archive-only peers the smaller copy too.
         let has_complete_copies = state.level() >= level::MISSING_FILES;
         let copies = &state.archive().copies;
+        let backup_at_ms = state.sites().backups().verified_at_ms;
         let stays = |id: &u32| PeerId::new(*id).and_then(|id| state.peer(id)).is_some_and(Peer::stays);
         Self {
             has_damage: copies.iter().any(|copy| copy.failure == KEPT_FOR_REPAIR),
@@ -115,8 +143,11 @@ impl Loss {
             archive_only: if has_complete_copies { state.archive().only_peers.clone() } else { Vec::new() },
             at_volunteers: Amount { forums: forums.all, files: files.all },
             offline: Amount { forums: forums.offline, files: files.offline },
+            only_beside_hubs: Amount { forums: forums.beside_hubs, files: files.beside_hubs },
             has_volunteers: state.has_volunteers(),
-            backup_at_ms: state.sites().backups().verified_at_ms,
+            backup_at_ms,
+            backups_ms: state.reminders().backups_ms.clone(),
+            has_ended_backups: state.reminders().final_backup_ms == backup_at_ms,
             ..Self::default()
         }
     }
@@ -137,6 +168,9 @@ impl Loss {
             return Some(Protection::Unfinished);
         }
 
+        if usable().any(|copy| !self.is_beside_hubs(copy)) {
+            self = self.after_loss_of_machines();
+        }
         self.copies.retain(|copy| !is_theirs(copy) && !self.leaving.contains(&copy.peer_id));
         let left = self.protection();
         let is_needed = match left {
@@ -167,6 +201,43 @@ impl Loss {
         }
     }
 
+    /// Returns whether this peer has the only copy of the archive that would outlive the hubs' machines, beside some that would not.
+    pub fn is_last_copy_elsewhere(&self, peer: PeerId) -> bool {
+        let is_own = |copy: &v1::ArchiveCopy| copy.peer_id == peer.get();
+        !self.beside_hubs.contains(&peer)
+            && self.copies.iter().any(|copy| is_own(copy) && copy.at_ms > 0)
+            && self.current().any(|copy| self.is_beside_hubs(copy))
+            && self.current().all(|copy| is_own(copy) || self.is_beside_hubs(copy))
+    }
+
+    /// Returns the age from which the last backup is a problem, if there is one.
+    fn backup_age_max_ms(&self) -> Option<u64> {
+        if self.backup_at_ms == 0 || self.has_ended_backups {
+            return None;
+        }
+        if self.backups_ms.len() >= REGULAR_FROM {
+            // One backup may fail, and its retries take up to a day.
+            let longest_gap_ms =
+                self.backups_ms.windows(2).map(|pair| pair[1].saturating_sub(pair[0])).max()?;
+            return Some(2 * longest_gap_ms + DAY_MS);
+        }
+        (!self.has_archive).then_some(LONE_BACKUP_AGE_MAX_MS)
+    }
+
+    /// Leaves out what would be lost together with the hubs' machines.
+    #[must_use]
+    pub fn after_loss_of_machines(&self) -> Self {
+        let mut left = self.clone();
+        left.copies.retain(|copy| !self.is_beside_hubs(copy));
+        left.offline.forums += self.only_beside_hubs.forums;
+        left.offline.files += self.only_beside_hubs.files;
+        left
+    }
+
+    fn is_beside_hubs(&self, copy: &v1::ArchiveCopy) -> bool {
+        PeerId::new(copy.peer_id).is_some_and(|peer| self.beside_hubs.contains(&peer))
+    }
+
     fn is_archive_only(&self, copy: &v1::ArchiveCopy) -> bool {
         self.archive_only.contains(&copy.peer_id)
     }
@@ -188,156 +259,15 @@ impl Loss {
     fn newest(&self) -> Option<&v1::ArchiveCopy> {
         self.copies.iter().filter(|copy| self.has_archive && copy.at_ms > 0).max_by_key(|copy| copy.at_ms)
     }
-
-    /// Describes the cost in a sentence.
-    pub fn cost(&self) -> String {
-        let subject = match self.hubs {
-            0 | 1 => "losing this machine".to_owned(),
-            hubs => format!("losing all {hubs} hubs"),
-        };
-        let cost = match self.protection() {
-            Protection::Complete => {
-                format!("the last few seconds: the archive is current on {}", peers(self.complete()))
-            }
-            Protection::Lacking => {
-                self.newest().map_or_else(|| self.cost_without_archive(), |copy| self.cost_since(copy))
-            }
-            _ => format!(
-                "the last few seconds{}: the archive is current on {}",
-                self.proviso(),
-                peers(self.current())
-            ),
-        };
-        format!("{subject} would cost {cost}")
-    }
-
-    pub fn cost_with_advice(&self) -> String {
-        let advice =
-            if self.has_archive { "" } else { ". `hubctl archive on` keeps an encrypted archive on peers" };
-        self.cost() + advice
-    }
-
-    /// Says what an incomplete copy leaves to volunteers.
-    fn proviso(&self) -> String {
-        if !self.offline.is_empty() {
-            format!(", and up to {} whose volunteers are offline", self.offline.words())
-        } else if !self.at_volunteers.is_empty() {
-            format!(", as long as volunteers keep {}", self.at_volunteers.words())
-        } else if self.is_uncounted {
-            ", as long as volunteers keep what they hold".to_owned()
-        } else {
-            String::new()
-        }
-    }
-
-    fn cost_since(&self, copy: &v1::ArchiveCopy) -> String {
-        let mut cost =
-            format!("all since {}, where the archive on p{} ends", dates::utc(copy.at_ms), copy.peer_id);
-        if copy.lacking > 0 {
-            cost += &format!(", and {} forums or files", copy.lacking);
-        }
-        if !self.is_archive_only(copy) {
-            cost += &self.proviso();
-        }
-        cost
-    }
-
-    fn cost_without_archive(&self) -> String {
-        let reason = if self.has_archive {
-            "no peer has the archive yet, and there is no backup"
-        } else {
-            "there is no archive and no backup"
-        };
-        match self.backup_at_ms {
-            0 if self.has_volunteers => format!("all accounts, sites, confined forums and images: {reason}"),
-            0 => format!("everything: {reason}"),
-            at_ms => format!(
-                "all since the backup of {}, and that too unless it is on another machine",
-                dates::utc(at_ms)
-            ),
-        }
-    }
-
-    /// Returns what the operator must fix, if anything.
-    pub fn problem(&self) -> Option<String> {
-        let is_first_start =
-            self.newest().is_none() && self.with(ArchiveCondition::Starting).next().is_some();
-        if !self.has_archive || is_first_start {
-            return None;
-        }
-        if self.protection() == Protection::Lacking {
-            return Some(self.why_none_is_current());
-        }
-
-        let mut stuck = self.with(ArchiveCondition::NoRoom).chain(self.with(ArchiveCondition::Behind));
-        if self.protection() != Protection::Complete
-            && let Some(copy) = stuck.find(|copy| self.is_archive_only(copy) && !copy.failure.is_empty())
-        {
-            return Some(format!(
-                "the archive on p{} is behind, and the other copies leave out what volunteers hold: {}",
-                copy.peer_id, copy.failure
-            ));
-        }
-
-        let copy = self.current().find(|copy| !copy.failure.is_empty())?;
-        let fault = if copy.failure == KEPT_FOR_REPAIR {
-            "cannot be handed over"
-        } else if copy.lacking > 0 {
-            "is incomplete"
-        } else {
-            "cannot be renewed, so erasures do not reach it"
-        };
-        Some(format!("the archive on p{} {fault}: {}", copy.peer_id, copy.failure))
-    }
-
-    /// Returns a problem that is not urgent, because it ends when the volunteers return.
-    pub fn warning(&self) -> Option<String> {
-        (self.protection() == Protection::Uncertain).then(|| {
-            format!(
-                "the archive leaves out {} whose volunteers are offline. A connected archive-only peer keeps such data too: \
-                 start yours, or add one with `hubctl invite --archive-only`",
-                self.offline.words()
-            )
-        })
-    }
-
-    fn why_none_is_current(&self) -> String {
-        const ADD: &str = "or add a machine with `hubctl invite --archive-only`";
-        let full = peers(self.with(ArchiveCondition::NoRoom));
-        if let Some(copy) =
-            self.with(ArchiveCondition::Behind).chain(self.with(ArchiveCondition::Starting)).next()
-        {
-            let cause = if copy.failure.is_empty() { "it is still being sent" } else { &copy.failure };
-            format!(
-                "the archive on p{} is behind: {cause}. `hubctl archive status` shows all copies",
-                copy.peer_id
-            )
-        } else if !full.is_empty() {
-            format!("the archive does not fit on {full}: raise --max-disk there, {ADD}")
-        } else if !self.copies.is_empty() {
-            format!("the archive is behind, because no peer that keeps it is connected: start one, {ADD}")
-        } else if self.has_volunteers {
-            format!(
-                "no peer keeps the archive yet: if this lasts, start one of version 0.3.0 or later, {ADD}"
-            )
-        } else {
-            format!("no peer keeps the archive yet: invite a volunteer, {ADD}")
-        }
-    }
 }
 
 impl Amount {
     pub fn is_empty(self) -> bool {
         self == Self::default()
     }
-
-    fn words(self) -> String {
-        let parts =
-            [(self.forums, "forum"), (self.files, "file")].into_iter().filter(|(count, _)| *count > 0);
-        parts.map(|(count, noun)| counted(count, noun)).collect::<Vec<_>>().join(" and ")
-    }
 }
 
+/// Names the peers of these copies.
 pub fn peers<'a>(copies: impl Iterator<Item = &'a v1::ArchiveCopy>) -> String {
     copies.map(|copy| format!("p{}", copy.peer_id)).collect::<Vec<_>>().join(", ")
 }
@@ -433,6 +363,40 @@ mod tests {
     }
 
     #[test]
+    fn a_copy_on_a_hubs_machine_is_named_and_protects_nothing() {
+        let alone = Loss { beside_hubs: [peer(2)].into(), ..on(&[(Current, 1)]) };
+        assert!(alone.protection().is_safe() && !alone.after_loss_of_machines().protection().is_safe());
+        assert!(alone.cost().contains("would cost everything"), "{}", alone.cost());
+        assert!(alone.cost().ends_with("p2 is no protection, because it is on this same machine"));
+
+        let with_other = Loss { beside_hubs: [peer(2)].into(), ..on(&[(Current, 1), (Current, 1)]) };
+        assert!(with_other.cost().ends_with("the last few seconds: the archive is current on p3"));
+        for (leaving, left) in [(2, None), (3, Some(Protection::Lacking))] {
+            assert_eq!(with_other.clone().left_without(&[peer(leaving)].into()), left);
+            assert_eq!(with_other.is_last_copy_elsewhere(peer(leaving)), left.is_some());
+        }
+    }
+
+    #[test]
+    fn a_backup_is_overdue_by_the_rhythm_of_the_earlier_ones() {
+        for (case, days, has_archive, today, is_overdue) in [
+            ("there was never one", &[][..], false, 99, false),
+            ("a nightly one has failed once", &[1, 2, 3], true, 6, false),
+            ("nightly ones keep failing", &[1, 2, 3], true, 7, true),
+            ("monthly ones go on", &[1, 31, 61], false, 100, false),
+            ("a single one is all that protects", &[1], false, 16, true),
+            ("a single one was made beside the archive", &[1], true, 99, false),
+        ] {
+            let backups_ms: Vec<u64> = days.iter().map(|day| day * DAY_MS).collect();
+            let backup_at_ms = backups_ms.last().copied().unwrap_or(0);
+            let loss =
+                Loss { has_archive, backup_at_ms, backups_ms, now_ms: today * DAY_MS, ..Loss::default() };
+            assert_eq!(loss.overdue_backup().is_some(), is_overdue, "{case}");
+            assert_eq!(Loss { has_ended_backups: true, ..loss }.overdue_backup(), None, "{case}");
+        }
+    }
+
+    #[test]
     fn a_hub_that_has_not_counted_yet_relies_only_on_an_archive_only_peer() {
         let mut loss = Loss { is_uncounted: true, ..on(&[(Current, 1)]) };
         assert!(!loss.protection().is_safe());
@@ -463,10 +427,11 @@ mod tests {
         for (loss, cost, problem) in [
             (Loss::default(), "this machine would cost everything", None),
             (
-                Loss { has_volunteers: true, hubs: 3, ..Loss::default() },
-                "all 3 hubs would cost all accounts",
+                Loss { forums: ForumCopies { elsewhere: 1, only_with_hubs: 2 }, hubs: 3, ..Loss::default() },
+                "all 3 hubs would cost all accounts, sites, confined forums and images, and 2 other forums",
                 None,
             ),
+            (Loss { has_volunteers: true, ..Loss::default() }, "everything", None),
             (Loss { backup_at_ms: 1000, ..Loss::default() }, "backup of 1970-01-01 00:00:01", None),
             (Loss { has_archive: false, ..on(&[(Current, 1)]) }, "everything", None),
             (on(&[]), "everything", Some("no peer")),

@@ -1,6 +1,7 @@
 //! Which peers hold which forum: where new ones go, and what is to be moved. Decides only; the log makes it so.
 
 mod choose;
+mod compat;
 pub(crate) mod dependents;
 pub(crate) mod drains;
 pub(crate) mod file_loss;
@@ -10,9 +11,10 @@ pub(crate) mod full;
 pub mod loss;
 
 pub use choose::{Placement, takes_forums};
-pub use dependents::add_traffic_limits;
+pub use compat::{add_traffic_limits, stuck_drains};
 #[doc(hidden)]
-pub use drains::FileDrains;
-pub use drains::stuck_drains;
+pub use dependents::traffic_limits;
+#[doc(hidden)]
+pub use drains::{FileDrains, stuck_drain_problem};
 pub use full::is_out_of_room;
 pub use loop_hub_placement::{balance, demand, liveness, space};

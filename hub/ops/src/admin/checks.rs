@@ -18,7 +18,7 @@ use loop_raft_store::machine::{ContentFile, Manifest, Peer, Replica, Uploads};
 use tokio::time::{Instant, timeout};
 use tonic::Status;
 
-use super::{changes::fresh, context::AdminContext, verify::verify};
+use super::{changes::fresh, context::AdminContext, reminders, verify::verify};
 use crate::agreement::TRIED_FOR;
 
 /// A copy with more wrong messages is made anew, so that one peer cannot have whole forums written into the log.
@@ -61,6 +61,8 @@ pub(super) async fn forum(
             serving.iter().zip(&mut check.replicas).filter(|(_, copy)| copy.answered && !copy.replaced);
         join_all(kept.map(|(peer, copy)| check_index(cx, forum, *peer, copy))).await;
         cx.health.damage.lock().note_forum(forum, &check);
+        // Its undecryptable messages may have been deleted since.
+        reminders::review_unreadable(cx, forum).await?;
     }
     Ok(check)
 }

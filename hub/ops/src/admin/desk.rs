@@ -37,7 +37,7 @@ impl Desk for OperatorsDesk {
     }
 
     fn status(&self) -> BoxFuture<'_, v1::StatusReply> {
-        Box::pin(async { members::status(&self.cx) })
+        Box::pin(members::status(&self.cx))
     }
 
     fn peers(&self) -> BoxFuture<'_, Vec<v1::PeerInfo>> {

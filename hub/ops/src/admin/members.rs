@@ -31,7 +31,13 @@ const CATCH_UP_WITHIN: Duration = Duration::from_secs(120);
 /// A hub that has not answered the leader for longer does not count when another one is to go.
 const ALIVE_WITHIN: Duration = Duration::from_secs(2);
 
-pub(super) fn status(cx: &AdminContext) -> v1::StatusReply {
+/// Answers a request for the status, after a stall that has only just begun is over.
+pub(super) async fn status(cx: &AdminContext) -> v1::StatusReply {
+    cx.health.wait_out_stall().await;
+    status_with(cx, cx.health.report())
+}
+
+pub(super) fn status_with(cx: &AdminContext, report: v1::HealthReport) -> v1::StatusReply {
     let metrics = cx.raft.metrics().borrow_watched().clone();
     let matched = metrics.replication.as_ref();
     let topology = &cx.mesh.group.topology;
@@ -66,7 +72,7 @@ pub(super) fn status(cx: &AdminContext) -> v1::StatusReply {
             disk_short: said.disk.is_short,
         });
     let hubs = hubs.collect();
-    let (connected, report) = (cx.mesh.presence.count() as u64, cx.health.report());
+    let connected = cx.mesh.presence.count() as u64;
     let (memory, storage) = (cx.health.memory(), Some(cx.health.storage()));
     cx.log.read(|state| {
         let counts = state.counts();

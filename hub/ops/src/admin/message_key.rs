@@ -1,5 +1,7 @@
 //! Hands the key of private messages to a backup, takes it from one, and decrypts placeholders when a lost key is found.
 
+use std::time::Duration;
+
 use loop_atomjump::{
     encryption::{MessageKey, has_recipient},
     traces::without_traces,
@@ -13,17 +15,21 @@ use loop_proto::{
     v1::{self, command::Body},
 };
 use loop_raft_store::machine::{HubState, tombstones::UserTombstone};
+use tokio::time::timeout;
 use tonic::Status;
 
 use super::{
     changes::{caught_up, forum_id, fresh},
     checks::if_readable,
     context::AdminContext,
+    reminders,
 };
 use crate::agreement::TRIED_FOR;
 
 /// A request decrypts at most so many messages, because each takes a round of Raft.
 const DECRYPTED_MAX: u64 = 32;
+/// The last page of a forum waits so long for the status to stop naming that forum.
+const REVIEWED_WITHIN: Duration = Duration::from_secs(5);
 
 /// Returns the server's key. That needs no leader, because a backup may be made without a majority.
 pub(super) async fn exchange(
@@ -84,6 +90,12 @@ pub(super) async fn decrypt(
                 reply.next = row.id;
                 break;
             }
+        }
+        if reply.next == 0 {
+            // A large forum may take longer than hubctl waits. Then the review ends in the background.
+            let cx = cx.clone();
+            let review = tokio::spawn(async move { reminders::review_unreadable(&cx, forum).await });
+            let _ = timeout(REVIEWED_WITHIN, review).await;
         }
         return Ok(reply);
     }

@@ -5,11 +5,13 @@
 use loop_hub_fleet::placement::loss::Protection;
 use loop_proto::{
     peer_downloads::{FOLDER, PeerDownload},
+    problems::{Kind, refusals_in_words},
     v1,
 };
 use loop_raft_store::machine::{HubState, PeerState};
 
 use super::context::AdminContext;
+use crate::health::Report;
 
 /// How far the server is set up.
 #[derive(Clone, Copy, Default)]
@@ -18,10 +20,12 @@ struct Progress {
     has_archive: bool,
     volunteers: u64,
     is_safe: bool,
+    is_beside_hubs: bool,
     needs_offline_volunteers: bool,
 }
 
-pub(super) fn overview(cx: &AdminContext, health: &v1::HealthReport) -> v1::OverviewReply {
+pub(super) fn overview(cx: &AdminContext, report: &Report) -> v1::OverviewReply {
+    let health = &report.health;
     let volunteers: Vec<_> = cx.log.read(|state| {
         let others = state.peers().filter(|peer| !peer.is_anchor() && peer.state != PeerState::Removed);
         others.map(|peer| peer.id).collect()
@@ -29,27 +33,27 @@ pub(super) fn overview(cx: &AdminContext, health: &v1::HealthReport) -> v1::Over
     let connected = volunteers.iter().filter(|peer| cx.mesh.presence.find(**peer).is_some());
     let loss = cx.health.loss();
     // A hub without a quorum knows only what the leader noted last.
-    let is_safe = loss.protection().is_safe() && health.quorum;
+    let is_complete = loss.protection().is_safe() && health.quorum;
+    let is_beside_hubs = is_complete && !loss.after_loss_of_machines().protection().is_safe();
     let when =
         if health.quorum { "Right now" } else { "This hub cannot tell without a leader. When it last knew" };
     let progress = Progress {
         sites: cx.log.read(|state| state.sites().all().len() as u64),
         has_archive: cx.log.read(HubState::has_archive),
         volunteers: volunteers.len() as u64,
-        is_safe,
+        is_safe: is_complete,
+        is_beside_hubs,
         needs_offline_volunteers: loss.protection() == Protection::Uncertain,
     };
 
-    let overloads = cx.health.overloads();
-    let (state, working) = match health.ready && overloads.iter().any(|overload| overload.is_urgent) {
-        true => ("warning", "Partly. This hub was overloaded within the last minute.".to_owned()),
-        false => working(health, cx.health.fails_some_requests()),
-    };
-    let (next_step, next) = next_step(health, progress);
+    let (state, working) = working(report);
+    let (next_step, next) = next_step(report, progress);
     v1::OverviewReply {
         state: state.to_owned(),
         working,
-        is_safe,
+        is_safe: is_complete,
+        is_beside_hubs,
+        new_server: cx.health.new_server().unwrap_or_default(),
         loss: format!("{when}, {}.", loss.cost()),
         next_step: next_step.to_owned(),
         next,
@@ -60,7 +64,7 @@ pub(super) fn overview(cx: &AdminContext, health: &v1::HealthReport) -> v1::Over
         has_downloads: cx.chat.has_bundled_peer() || cx.log.read(has_published_peer),
         public_url: cx.chat.public_url().unwrap_or_default().to_owned(),
         encryption: cx.health.encryption_progress(),
-        overloads: overloads.into_iter().map(|overload| overload.text).collect(),
+        overloads: cx.health.overloads().into_iter().map(|overload| overload.text).collect(),
     }
 }
 
@@ -71,26 +75,36 @@ fn has_published_peer(state: &HubState) -> bool {
         .any(|path| PeerDownload::published_at(path).is_some_and(|file| file.has_peer()))
 }
 
-fn working(health: &v1::HealthReport, fails_some_requests: bool) -> (&'static str, String) {
-    if !health.ready {
-        return ("down", "No. This hub cannot serve visitors now.".to_owned());
+fn working(report: &Report) -> (&'static str, String) {
+    let v1::Diagnosis { problems, refused, .. } = &report.diagnosis;
+    let cannot: String =
+        refusals_in_words(refused).iter().map(|clause| format!(" Visitors cannot {clause}.")).collect();
+    if !report.health.ready {
+        return ("down", format!("No. This hub cannot serve visitors now.{cannot}"));
     }
-    if fails_some_requests || health.forums_without_live_copy > 0 {
-        return ("warning", "Partly. Some forums or images cannot be read or written.".to_owned());
+    if problems
+        .iter()
+        .any(|problem| problem.is(Kind::Overload) && problem.is_urgent() && problem.reported_by == 0)
+    {
+        return ("warning", format!("Partly. This hub was overloaded within the last minute.{cannot}"));
     }
-    match health.problems.len() {
+    if !refused.is_empty() {
+        return ("warning", format!("Partly.{cannot}"));
+    }
+    match problems.len() {
         0 => ("ok", "Yes. Visitors can read and write.".to_owned()),
         1 => ("warning", "Yes, but one problem needs your attention.".to_owned()),
         problems => ("warning", format!("Yes, but {problems} problems need your attention.")),
     }
 }
 
-fn next_step(health: &v1::HealthReport, progress: Progress) -> (&'static str, String) {
+fn next_step(report: &Report, progress: Progress) -> (&'static str, String) {
+    let health = &report.health;
     // An archive without a peer is reported as a problem, but it is also the usual state halfway through the set-up.
     let awaits_peer = progress.has_archive && progress.volunteers == 0;
-    let expected_problems = usize::from(awaits_peer && health.ready);
-    if health.problems.len() > expected_problems {
-        return ("fix", format!("Fix this first: {}.", health.problems[0].trim_end_matches('.')));
+    let is_expected = |problem: &v1::Problem| awaits_peer && problem.is(Kind::ArchiveBehind);
+    if let Some(first) = report.diagnosis.problems.iter().find(|problem| !is_expected(problem)) {
+        return ("fix", format!("Fix this first: {}.", first.text.trim_end_matches('.')));
     }
 
     let (step, sentence) = if !health.ready {
@@ -104,6 +118,8 @@ fn next_step(health: &v1::HealthReport, progress: Progress) -> (&'static str, St
         ("archive", "Turn on the archive, so that a lost server can be recovered.")
     } else if progress.needs_offline_volunteers {
         ("volunteer", "Add a machine that keeps only the archive. It also gets what volunteers hold.")
+    } else if progress.is_beside_hubs {
+        ("volunteer", "Add a peer on another machine, so that the archive outlives this one.")
     } else if !progress.is_safe {
         ("wait", "Wait until the archive is complete.")
     } else {
@@ -114,16 +130,26 @@ fn next_step(health: &v1::HealthReport, progress: Progress) -> (&'static str, St
 
 #[cfg(test)]
 mod tests {
+    use loop_proto::problems::{Extent, Request};
+
     use super::*;
 
-    fn health(ready: bool, problems: usize) -> v1::HealthReport {
-        v1::HealthReport { ready, problems: vec!["a problem".to_owned(); problems], ..Default::default() }
+    /// The first problem is that of an archive without a peer.
+    fn health(ready: bool, problems: usize) -> Report {
+        let kinds = [Kind::ArchiveBehind, Kind::LastCopy].into_iter().take(problems);
+        let problems = kinds.map(|kind| kind.problem("a problem")).collect();
+        Report {
+            health: v1::HealthReport { ready, ..Default::default() },
+            diagnosis: v1::Diagnosis { problems, ..Default::default() },
+        }
     }
 
     #[test]
-    fn a_server_that_refuses_some_requests_works_only_partly() {
-        assert!(working(&health(true, 1), false).1.starts_with("Yes"));
-        assert!(working(&health(true, 1), true).1.starts_with("Partly"));
+    fn a_server_that_refuses_some_requests_says_which_and_why() {
+        let mut report = health(true, 1);
+        assert!(working(&report).1.starts_with("Yes"));
+        report.diagnosis.refused.push(Request::Image.refused(Extent::All, Kind::QuotaFull));
+        assert_eq!(working(&report).1, "Partly. Visitors cannot share an image, because a quota is used up.");
     }
 
     #[test]
@@ -133,7 +159,8 @@ mod tests {
         let with_archive = Progress { has_archive: true, ..with_site };
         let with_peer = Progress { volunteers: 1, ..with_archive };
         let complete = Progress { is_safe: true, ..with_peer };
-        let without_sites = v1::HealthReport { forums: 3, ..health(true, 0) };
+        let mut without_sites = health(true, 0);
+        without_sites.health.forums = 3;
 
         for (health, progress, state, step) in [
             (health(true, 0), new, "ok", "site"),
@@ -144,10 +171,11 @@ mod tests {
             (health(false, 1), with_archive, "down", "fix"),
             (health(true, 0), with_peer, "ok", "wait"),
             (health(true, 0), complete, "ok", "none"),
+            (health(true, 0), Progress { is_beside_hubs: true, ..complete }, "ok", "volunteer"),
             (health(true, 1), complete, "warning", "fix"),
             (health(false, 0), complete, "down", "fix"),
         ] {
-            assert_eq!(working(&health, false).0, state, "{health:?}");
+            assert_eq!(working(&health).0, state, "{health:?}");
             assert_eq!(next_step(&health, progress).0, step, "{health:?}");
         }
     }

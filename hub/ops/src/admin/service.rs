@@ -13,8 +13,8 @@ use super::{
     changes::{self, caught_up},
     checks, clock, content,
     context::AdminContext,
-    copies, devices, evidence, import, invitations, join_codes, limits, lists, members, message_key,
-    overview, people, plan, projection, realtime, sites, verify,
+    copies, devices, diagnosis, evidence, hub_files, import, invitations, join_codes, limits, lists, members,
+    message_key, people, plan, projection, realtime, reminders, sites, verify,
 };
 
 /// Serves operators.
@@ -52,8 +52,12 @@ macro_rules! dispatch {
 }
 
 dispatch! { |cx, call|
-    status(StatusRequest) -> StatusReply = members::status(cx);
-    overview(OverviewRequest) -> OverviewReply = overview::overview(cx, &cx.health.report());
+    status(StatusRequest) -> StatusReply = members::status(cx).await;
+    overview(OverviewRequest) -> OverviewReply = diagnosis::diagnose(cx).await.overview.unwrap_or_default();
+    diagnose(DiagnoseRequest) -> DiagnoseReply =
+        diagnosis::diagnose(if call.get_ref().catch_up { caught_up(cx).await } else { cx }).await;
+    accept_problem(AcceptProblemRequest) -> AcceptProblemReply = reminders::accept(cx, &call.get_ref().kind).await?;
+    check_hubs(CheckHubsRequest) -> CheckHubsReply = hub_files::check(cx).await;
     make_login_link(LoginLinkRequest) -> LoginLinkReply = cx.guard.login_links().make(&cx.io);
     list_peers(ListPeersRequest) -> ListPeersReply =
         v1::ListPeersReply { peers: lists::peers(caught_up(cx).await).await };

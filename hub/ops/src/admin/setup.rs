@@ -17,7 +17,7 @@ use super::{
     accounts, archive,
     changes::{caught_up, fresh},
     context::AdminContext,
-    invitations, join_codes, lists, members, overview, sites,
+    diagnosis, invitations, join_codes, lists, members, sites,
 };
 
 const ACCOUNT_CREATED_WITHIN: Duration = Duration::from_secs(8);
@@ -29,14 +29,23 @@ impl Setup for AdminContext {
         self.guard.login_links().redeem(code)
     }
 
-    fn overview(&self, health: &v1::HealthReport) -> v1::OverviewReply {
-        overview::overview(self, health)
+    fn diagnose(&self) -> BoxFuture<'_, v1::DiagnoseReply> {
+        Box::pin(diagnosis::diagnose(self))
+    }
+
+    fn wait_out_stall(&self) -> BoxFuture<'_, ()> {
+        Box::pin(self.health.wait_out_stall())
+    }
+
+    fn preview_peer_state(&self, peer: u32, state: v1::PeerState) -> BoxFuture<'_, Vec<v1::RefusedRequest>> {
+        Box::pin(diagnosis::preview_peer_state(self, peer, state))
     }
 
     fn snapshot(&self) -> Snapshot {
         let moves =
             invitations::list(self, v1::ListInvitationsRequest { open_only: false, limit: MOVES_MAX });
-        Snapshot::new(members::status(self), lists::peers_without_figures(self), moves.invitations)
+        let status = members::status_with(self, self.health.report());
+        Snapshot::new(status, lists::peers_without_figures(self), moves.invitations)
     }
 
     fn archive_copies(&self) -> Option<Vec<v1::ArchiveCopy>> {

@@ -9,6 +9,7 @@ use std::{
 use futures::future::BoxFuture;
 use loop_archive::{Cipher, Error, RecoveryKey, Store};
 use loop_atomjump::Rule;
+use loop_hub_consensus::duties::{self, Failure, Work};
 use loop_hub_fleet::breaches::{Case, note_breach};
 use loop_proto::{
     ids::PeerId,
@@ -32,14 +33,12 @@ use super::{
 };
 use crate::{
     agreement::{TRIED_FOR, fresh},
-    archive_progress::Progress,
+    archive_progress::{ARCHIVE, Progress, TICK},
 };
 
 /// Operators' log filters know this file's lines by this name.
 const LOG_TARGET: &str = "loop_hub_ops::admin::archive::supervisor";
 
-/// About so much is lost with the hubs. Each segment costs a peer a file and four syncs.
-const TICK: Duration = Duration::from_secs(2);
 /// The pause after a failure doubles up to this, because an attempt may send much in vain.
 const PAUSE_MAX: Duration = Duration::from_secs(900);
 /// A copy that cannot be continued waits so long for one of its forums, because peers need some seconds after a restart.
@@ -50,26 +49,63 @@ const KEY_CHANGED: &str = "the group secret has changed, so run `hubctl archive 
 /// Runs for as long as the hub does, and does nothing while another hub leads. `settings` has this hub's options.
 pub fn run(cx: ArchiveContext, work: Sink, settings: v1::ArchiveSettings) -> BoxFuture<'static, ()> {
     Box::pin(async move {
-        let mut key = None;
-        loop {
-            cx.log.next_tick(TICK).await;
-            let is_needed = cx.log.read(|state| state.has_archive() || !state.archive().copies.is_empty());
-            let Some(secret) = cx.config.group_secret.as_ref().filter(|_| is_needed && cx.raft.is_leader())
-            else {
-                continue;
-            };
-            if fresh(&cx.log).await.is_err() {
-                continue;
-            }
-            let key = key.get_or_insert_with(|| RecoveryKey::of_group(secret));
-            let (cipher, last_segment) = (Arc::new(Cipher::new(key)), Default::default());
-            let tick = watch::Sender::new(Tick::now(&cx, Vec::new()));
-            let shared =
-                Shared { cx: cx.clone(), work, cipher, settings: settings.clone(), tick, last_segment };
-            Supervisor { shared: Arc::new(shared), key_id: key.id(), jobs: BTreeMap::new() }.lead().await;
-            cx.health.archive.copies.lock().clear();
-        }
+        let new_term =
+            || Box::new(Term { cx: &cx, work, settings: &settings, supervisor: None }) as Box<dyn Work>;
+        duties::run(&ARCHIVE, &cx.log, &cx.raft, &new_term).await;
     })
+}
+
+/// One term of leading. It gets a supervisor when there is an archive to write or to delete.
+struct Term<'a> {
+    cx: &'a ArchiveContext,
+    work: Sink,
+    settings: &'a v1::ArchiveSettings,
+    supervisor: Option<Supervisor>,
+}
+
+impl Work for Term<'_> {
+    fn pass(&mut self) -> BoxFuture<'_, Result<(), Failure>> {
+        Box::pin(async {
+            if self.supervisor.is_none() {
+                self.supervisor = self.new_supervisor().await?;
+            }
+            let Some(supervisor) = &mut self.supervisor else { return Ok(()) };
+            supervisor.step().await?;
+            self.cx.health.loss().problem().map_or(Ok(()), |why| Err(Failure::retry(why)))
+        })
+    }
+}
+
+impl Term<'_> {
+    async fn new_supervisor(&self) -> Result<Option<Supervisor>, Failure> {
+        let cx = self.cx;
+        let is_needed = cx.log.read(|state| state.has_archive() || !state.archive().copies.is_empty());
+        let Some(secret) = cx.config.group_secret.as_ref().filter(|_| is_needed) else { return Ok(None) };
+        fresh(&cx.log).await.map_err(|status| Failure::retry(status.message()))?;
+
+        let noted = cx.log.read(|state| state.archive().copies.clone()).into_iter();
+        let noted = noted.filter_map(|copy| Some((PeerId::new(copy.peer_id)?, Progress::new(copy))));
+        *cx.health.archive.copies.lock() = noted.collect();
+
+        let key = RecoveryKey::of_group(secret);
+        let shared = Shared {
+            cx: cx.clone(),
+            work: self.work,
+            cipher: Arc::new(Cipher::new(&key)),
+            settings: self.settings.clone(),
+            tick: watch::Sender::new(Tick::now(cx, Vec::new())),
+            last_segment: Default::default(),
+        };
+        Ok(Some(Supervisor { shared: Arc::new(shared), key_id: key.id(), jobs: BTreeMap::new() }))
+    }
+}
+
+impl Drop for Term<'_> {
+    /// From now on, this hub reports the copies as the log has them.
+    fn drop(&mut self) {
+        self.supervisor = None;
+        self.cx.health.archive.copies.lock().clear();
+    }
 }
 
 /// What is done with a peer's copy.
@@ -80,7 +116,7 @@ enum Job {
     Delete,
 }
 
-/// One term of leading.
+/// Keeps one task for each copy.
 struct Supervisor {
     shared: Arc<Shared>,
     key_id: String,
@@ -88,27 +124,22 @@ struct Supervisor {
 }
 
 impl Supervisor {
-    async fn lead(mut self) {
+    async fn step(&mut self) -> Result<(), Failure> {
         let cx = self.shared.cx.clone();
-        let noted = cx.log.read(|state| state.archive().copies.clone()).into_iter();
-        let noted = noted.filter_map(|copy| Some((PeerId::new(copy.peer_id)?, Progress::new(copy))));
-        *cx.health.archive.copies.lock() = noted.collect();
+        let wanted = self.plan();
+        self.jobs.retain(|peer, (job, task)| wanted.get(peer) == Some(job) && !task.is_finished());
+        let written = wanted.iter().filter(|(_, job)| **job != Job::Delete);
+        let holder = |peer: &Peer| v1::ArchiveHolder { peer_id: peer.id.get(), name: peer.name.clone() };
+        let holders =
+            cx.log.read(|state| written.filter_map(|(peer, _)| state.peer(*peer).map(holder)).collect());
+        self.shared.tick.send_replace(Tick::now(&cx, holders));
 
-        while cx.raft.is_leader() {
-            let wanted = self.plan();
-            self.jobs.retain(|peer, (job, task)| wanted.get(peer) == Some(job) && !task.is_finished());
-            let written = wanted.iter().filter(|(_, job)| **job != Job::Delete);
-            let holder = |peer: &Peer| v1::ArchiveHolder { peer_id: peer.id.get(), name: peer.name.clone() };
-            let holders =
-                cx.log.read(|state| written.filter_map(|(peer, _)| state.peer(*peer).map(holder)).collect());
-            self.shared.tick.send_replace(Tick::now(&cx, holders));
-
-            // A scrub must know of a copy before that has anything.
-            if note_copies(&cx).await {
-                wanted.into_iter().for_each(|(peer, job)| self.start(peer, job));
-            }
-            cx.log.next_tick(TICK).await;
+        // A scrub must know of a copy before that has anything.
+        if !note_copies(&cx).await {
+            return Err(Failure::retry("the log has not taken the list of copies"));
         }
+        wanted.into_iter().for_each(|(peer, job)| self.start(peer, job));
+        Ok(())
     }
 
     fn plan(&self) -> BTreeMap<PeerId, Job> {
@@ -184,7 +215,7 @@ pub fn chosen(cx: &ArchiveContext) -> BTreeSet<PeerId> {
     };
     let leaving =
         with_copy().filter(|(peer, copy)| copy.at_ms > 0 && is_draining(*peer)).map(|(peer, _)| peer);
-    chosen.extend(leaving.filter(|peer| !has_successor || cx.health.needs_complete_copy_of(*peer)));
+    chosen.extend(leaving.filter(|peer| !has_successor || cx.health.needs_copy_of(*peer)));
     chosen
 }
 

@@ -5,8 +5,11 @@ use std::{
     time::Duration,
 };
 
+use futures::future::BoxFuture;
+use loop_hub_consensus::duties::{self, Duty, RunsOn, Work};
 use loop_proto::{
     ids::{ForumId, PeerId},
+    problems::Action,
     v1::{self, extension::Command},
 };
 use loop_raft_store::machine::{
@@ -14,10 +17,7 @@ use loop_raft_store::machine::{
     command::REWRITTEN_MAX,
     redaction::{self, REDACTIONS_MAX},
 };
-use tokio::{
-    sync::Notify,
-    time::{Instant, sleep},
-};
+use tokio::time::{Instant, sleep};
 
 use super::{
     context::{PassContext, Unfinished},
@@ -34,8 +34,12 @@ const MOVES_WITHIN: Duration = Duration::from_secs(60);
 /// Releasing forums takes a walk through the whole log, so those of this long are released together.
 const RELEASE_EVERY: Duration = Duration::from_secs(10);
 
+/// One large forum from a slow volunteer can take hours.
+const PATIENCE: Duration = Duration::from_secs(6 * 3600);
+
 /// A failed attempt.
 struct Failure {
+    why: String,
     at: Instant,
     wait: Duration,
     /// The peers that were connected. If another one comes, the wait is cut short.
@@ -50,37 +54,64 @@ struct Pass {
     confined_since: BTreeMap<ForumId, Instant>,
 }
 
+const ENCRYPTION: Duty = Duty {
+    name: "encryption",
+    about: "encrypts older private messages",
+    runs_on: RunsOn::Leader,
+    every: CHECK_INTERVAL,
+    patience: PATIENCE,
+    remedy: Action::CheckPeers,
+};
+
+const SUBSCRIBERS: Duty = Duty {
+    name: "subscribers",
+    about: "reads the subscribers of older forums",
+    runs_on: RunsOn::Leader,
+    every: CHECK_INTERVAL,
+    patience: PATIENCE,
+    remedy: Action::CheckPeers,
+};
+
 /// Runs for as long as the hub does.
 pub(crate) async fn run(cx: PassContext) {
-    // The two run side by side, so that a slow copy which is read for its subscribers holds up no encryption and no scrub.
-    let lists_missing = Notify::new();
-    futures::future::join(keep_encrypting(&cx, &lists_missing), keep_adopting(&cx, &lists_missing)).await;
+    let encryption = || Box::new(Encryption(&cx, Pass::default())) as Box<dyn Work>;
+    let subscribers = || Box::new(Subscribers(&cx, Pass::default())) as Box<dyn Work>;
+    // These are two duties, so that a slow copy which is read for its subscribers holds up no encryption and no scrub.
+    tokio::join!(
+        duties::run(&ENCRYPTION, &cx.log, &cx.raft, &encryption),
+        duties::run(&SUBSCRIBERS, &cx.log, &cx.raft, &subscribers),
+    );
 }
 
-async fn keep_encrypting(cx: &PassContext, lists_missing: &Notify) {
-    let mut pass = Pass::default();
-    loop {
-        cx.log.next_tick(CHECK_INTERVAL).await;
-        if cx.health.forums_without_subscriber_list() > 0 && cx.raft.is_leader() {
-            lists_missing.notify_waiters();
-        }
+struct Encryption<'a>(&'a PassContext, Pass);
 
-        let has_work = cx.health.forums_to_encrypt() > 0 || cx.log.read(HubState::has_old_plaintext);
-        if !has_work || !cx.raft.is_leader() {
-            pass = Pass::default();
-        } else if let Err(why) = pass.round(cx).await {
-            tracing::info!(%why, "the encryption of old messages was interrupted, and goes on later");
-        }
+impl Work for Encryption<'_> {
+    fn pass(&mut self) -> BoxFuture<'_, Result<(), duties::Failure>> {
+        let Self(cx, pass) = self;
+        Box::pin(async {
+            if cx.health.forums_to_encrypt() > 0 || cx.log.read(HubState::has_old_plaintext) {
+                pass.round(cx).await.map_err(duties::Failure::retry)?;
+            } else {
+                *pass = Pass::default();
+            }
+            pass.outcome()
+        })
     }
 }
 
-async fn keep_adopting(cx: &PassContext, lists_missing: &Notify) {
-    let mut pass = Pass::default();
-    loop {
-        lists_missing.notified().await;
-        if let Err(why) = pass.adopt_lists(cx).await {
-            tracing::info!(%why, "the reading of older forums' subscribers was interrupted, and goes on later");
-        }
+struct Subscribers<'a>(&'a PassContext, Pass);
+
+impl Work for Subscribers<'_> {
+    fn pass(&mut self) -> BoxFuture<'_, Result<(), duties::Failure>> {
+        let Self(cx, pass) = self;
+        Box::pin(async {
+            if cx.health.forums_without_subscriber_list() > 0 {
+                pass.adopt_lists(cx).await.map_err(duties::Failure::retry)?;
+            } else {
+                *pass = Pass::default();
+            }
+            pass.outcome()
+        })
     }
 }
 
@@ -108,12 +139,13 @@ impl Pass {
                 && let Err(why) = users::rewrite(cx, &sources).await
             {
                 tracing::info!(%why, "the table of users keeps imported IP addresses for now");
-                self.note_failure(None, sources);
+                self.note_failure(None, sources, &why);
             }
         }
 
         let (left, busy) = find_forums(cx, HubState::needs_encryption).await?;
-        self.failures.retain(|id, _| id.is_none_or(|id| left.contains(&id)));
+        let has_old_users = cx.log.read(|state| state.old_plaintext().has_old_users);
+        self.failures.retain(|id, _| id.map_or(has_old_users, |id| left.contains(&id)));
         self.confined_since.retain(|id, _| left.contains(id));
 
         if left.is_empty() {
@@ -142,9 +174,10 @@ impl Pass {
                 Ok(done) => rewritten.push(done),
                 Err(why) => {
                     tracing::info!(forum = %id, %why, "a forum keeps unencrypted messages for now");
-                    self.note_failure(Some(id), sources);
+                    self.note_failure(Some(id), sources, &why);
                 }
             }
+            cx.log.duties().note_progress(&ENCRYPTION);
             if released_at.elapsed() >= RELEASE_EVERY {
                 release(cx, std::mem::take(&mut rewritten)).await?;
                 released_at = Instant::now();
@@ -170,11 +203,12 @@ impl Pass {
             let Some(sources) = self.sources_if_due(cx, id) else { continue };
             if let Err(why) = subscribers::read_and_adopt(cx, id, &sources, &mut slow).await {
                 tracing::info!(forum = %id, %why, "a forum stays without a list of subscribers for now");
-                self.note_failure(Some(id), sources);
+                self.note_failure(Some(id), sources, &why);
             } else {
                 tracing::info!(forum = %id, "an older forum has got its list of subscribers");
                 self.failures.remove(&Some(id));
             }
+            cx.log.duties().note_progress(&SUBSCRIBERS);
         }
         sleep(busy * WALK_PAUSE_FACTOR).await;
         Ok(())
@@ -199,11 +233,18 @@ impl Pass {
         !sources.is_empty() && self.failures.get(&id).is_none_or(may_succeed)
     }
 
-    fn note_failure(&mut self, id: Option<ForumId>, sources: Vec<PeerId>) {
+    fn note_failure(&mut self, id: Option<ForumId>, sources: Vec<PeerId>, why: &Unfinished) {
         // A peer that has just returned may not have caught up yet, so it gets some quick attempts.
         let last = self.failures.get(&id).filter(|last| last.sources == sources);
         let wait = last.map_or(RETRY_MIN, |last| RETRY_MAX.min(last.wait * 2));
-        self.failures.insert(id, Failure { at: Instant::now(), wait, sources });
+        self.failures.insert(id, Failure { why: why.to_string(), at: Instant::now(), wait, sources });
+    }
+
+    /// A round has failed while anything waits for another attempt.
+    fn outcome(&self) -> Result<(), duties::Failure> {
+        let Some((id, failure)) = self.failures.first_key_value() else { return Ok(()) };
+        let what = id.map_or_else(|| "the table of users".to_owned(), |forum| forum.to_string());
+        Err(duties::Failure::retry(format!("{what} is not done, because {}", failure.why)))
     }
 }
 

@@ -3,12 +3,13 @@
 use loop_hub_fleet::placement::loss::{self, Loss};
 use loop_proto::{
     ids::PeerId,
+    problems::Kind,
     v1::{self, ArchiveCondition},
 };
 use loop_raft_store::machine::{HubState, Peer};
 use metrics::gauge;
 
-use super::{seen::Health, urgent};
+use super::{findings::Report, seen::Health};
 use crate::archive_progress::NewerData;
 
 impl Health {
@@ -54,12 +55,16 @@ impl Health {
     }
 
     pub(crate) fn loss_with(&self, copies: Vec<v1::ArchiveCopy>) -> Loss {
-        let forums = self.walked().map(|walked| walked.census.unarchived);
+        let walked = self.walked();
+        let forums = walked.as_ref().map(|walked| walked.census.unarchived);
         let files = self.files.lock().clone();
         Loss {
             copies,
             is_uncounted: forums.is_none() || !files.is_finished,
             has_damage: self.has_damage(),
+            beside_hubs: self.mesh.presence.peers_beside_hubs(),
+            forums: walked.map(|walked| walked.census.copies).unwrap_or_default(),
+            now_ms: self.log.now().0,
             hubs: self.mesh.group.all().len(),
             ..self.log.read(|state| Loss::new(state, forums.unwrap_or_default(), files.unarchived))
         }
@@ -67,37 +72,40 @@ impl Health {
 
     /// Returns whether a peer's copy may be deleted.
     pub(crate) fn can_spare_archive_of(&self, peer: PeerId) -> bool {
-        self.archive.is_safe_without(peer) && !self.needs_complete_copy_of(peer)
+        self.archive.is_safe_without(peer) && !self.needs_copy_of(peer)
     }
 
-    /// Returns whether this is an archive-only peer that may have the last copy of something that volunteers should hold.
-    pub(crate) fn needs_complete_copy_of(&self, peer: PeerId) -> bool {
+    /// Returns whether a peer's copy is needed although another one is current.
+    ///
+    /// An archive-only peer may have the last copy of something that volunteers should hold, and the others may be on the hubs' machines.
+    pub(crate) fn needs_copy_of(&self, peer: PeerId) -> bool {
         let loss = self.loss();
-        loss.archive_only.contains(&peer.get()) && loss.left_without(&[peer].into()).is_some()
+        loss.is_last_copy_elsewhere(peer)
+            || loss.archive_only.contains(&peer.get()) && loss.left_without(&[peer].into()).is_some()
     }
 
-    pub(super) fn add_archive(&self, report: &mut v1::HealthReport) {
+    pub(super) fn add_archive(&self, report: &mut Report) {
         let loss = self.loss();
-        report.cost_of_loss = loss.cost_with_advice();
-        report.notes.push(report.cost_of_loss.clone());
+        report.health.cost_of_loss = loss.cost_with_advice();
+        report.note([report.health.cost_of_loss.clone()]);
 
-        let problem = loss.problem();
-        gauge!("loop_archive_behind").set(f64::from(problem.is_some()));
-        let cramped = loss::peers(loss.with(ArchiveCondition::NoRoom));
-        if problem.is_none() && !cramped.is_empty() {
-            report.notes.push(format!("the archive does not fit on {cramped}"));
+        let behind = loss.problem();
+        gauge!("loop_archive_behind").set(f64::from(behind.is_some()));
+        if let Some(text) = behind {
+            report.add([Kind::ArchiveBehind.problem(text)]);
+        } else {
+            let cramped = loss::peers(loss.with(ArchiveCondition::NoRoom));
+            report.note((!cramped.is_empty()).then(|| format!("the archive does not fit on {cramped}")));
+            let incomplete = loss.warning().filter(|_| report.health.quorum);
+            report.add(incomplete.map(|text| Kind::ArchiveIncomplete.problem(text)));
         }
-        if let Some(warning) = loss.warning().filter(|_| problem.is_none() && report.quorum) {
-            report.problems.push(warning);
-            report.not_urgent += 1;
-        }
-        urgent::add(report, problem);
+        report.add(loss.overdue_backup().map(|text| Kind::BackupOverdue.problem(text)));
 
         self.add_forgotten_data(report);
     }
 
     /// Gives advice for one of the peers with newer data, and names the others, which often have the same.
-    fn add_forgotten_data(&self, report: &mut v1::HealthReport) {
+    fn add_forgotten_data(&self, report: &mut Report) {
         let keepers = self.peers_with_forgotten_data();
         let newer = self.archive.newer_data.lock().clone();
         let first = keepers.iter().filter_map(|peer| Some((*newer.get(peer)?, *peer))).min();
@@ -109,12 +117,11 @@ impl Health {
             } else {
                 format!(", including the newer data of {}", others.join(", "))
             };
-            report.problems.push(newer_data_problem(peer, data) + &also);
-            report.not_urgent += 1;
+            report.add([Kind::NewerData.problem(newer_data_problem(peer, data) + &also).about(peer)]);
         }
         if !keepers.is_empty() {
             let keepers: Vec<String> = keepers.iter().map(ToString::to_string).collect();
-            report.notes.push(format!(
+            report.health.notes.push(format!(
                 "data that this server has lost may be in the folder `forgotten` of {}. Erasures do not reach it: `hubctl archive reclaim PEER` takes its messages back, and `hubctl archive discard` deletes it",
                 keepers.join(", ")
             ));

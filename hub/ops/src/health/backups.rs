@@ -1,9 +1,9 @@
 //! What status says of backups: the age of the last verified one, and that visitors wait for a restore.
 
-use loop_proto::v1;
+use loop_proto::{problems::Kind, v1};
 use metrics::gauge;
 
-use super::seen::Health;
+use super::{findings::Report, seen::Health};
 
 const AWAITED: &str = "visitors get 503 until a backup is restored: run `hubctl restore DIR`. To do without one, start the hubs with \
                        `--await-restore false`";
@@ -19,15 +19,17 @@ impl Health {
         backups.holds_visitors || self.config.await_restore && !backups.has_restored
     }
 
-    pub(super) fn add_backups(&self, report: &mut v1::HealthReport) {
+    pub(super) fn add_restore(&self, report: &mut Report) {
         let v1::BackupState { verified_at_ms, holds_visitors, is_drill, .. } =
             self.log.read(|state| state.sites().backups());
-        report.backup_age_ms = (verified_at_ms != 0).then(|| self.log.now().0.saturating_sub(verified_at_ms));
-        gauge!("loop_backup_age_seconds").set(report.backup_age_ms.map_or(f64::NAN, |ms| ms as f64 / 1000.0));
-        report.notes.extend(is_drill.then(|| DRILL.to_owned()));
+        let age_ms = (verified_at_ms != 0).then(|| self.log.now().0.saturating_sub(verified_at_ms));
+        report.health.backup_age_ms = age_ms;
+        gauge!("loop_backup_age_seconds").set(age_ms.map_or(f64::NAN, |ms| ms as f64 / 1000.0));
+        report.note(is_drill.then(|| DRILL.to_owned()));
         if self.awaits_restore() {
-            (report.ready, report.awaits_restore) = (false, true);
-            report.problems.insert(0, if holds_visitors { UNFINISHED } else { AWAITED }.to_owned());
+            report.health.ready = false;
+            report.health.awaits_restore = true;
+            report.add([Kind::AwaitsRestore.problem(if holds_visitors { UNFINISHED } else { AWAITED })]);
             gauge!("loop_ready").set(0.0);
         }
     }

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use loop_hub_fleet::placement::loss::Unarchived;
+use loop_hub_fleet::placement::loss::{ForumCopies, Unarchived};
 use loop_proto::ids::{ForumId, PeerId};
 use loop_raft_store::machine::Forum;
 
@@ -28,7 +28,7 @@ pub struct Census {
     pub gaps: Sample,
     /// Without a live copy on an anchor, in a group that has anchors.
     pub without_anchor: u64,
-    /// Without a live copy on a peer of `--plugin-peers`, in a group that names some.
+    /// Without a live primary among the peers of `--plugin-peers`, in a group that names some.
     pub without_plugins: Sample,
     /// Confined ones that have fewer copies than others, for lack of trusted peers.
     pub short_of_trusted: u64,
@@ -40,6 +40,10 @@ pub struct Census {
     pub without_subscriber_list: Sample,
     /// That take no messages, because their peers are at their disk limits.
     pub out_of_room: u64,
+    /// These take no messages, because too many wait for their peers.
+    pub backlogged: Sample,
+    /// This says which of them would outlive the hubs' machines.
+    pub copies: ForumCopies,
     /// Bytes of those that no anchor holds.
     pub volunteer_only_bytes: u64,
     pub unarchived: Unarchived,

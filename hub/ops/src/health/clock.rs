@@ -2,16 +2,21 @@
 
 use std::time::Duration;
 
-use loop_proto::{ids::HubTime, time::spelt, v1};
+use loop_proto::{
+    ids::HubTime,
+    problems::{Kind, Urgency},
+    time::spelt,
+    v1,
+};
 use loop_raft_store::machine::HubState;
 
-use super::urgent;
+use super::findings::Report;
 
 /// Shorter jumps are restarts. They delay what expires by less than anybody minds.
 const REPORTED_FROM_MS: u64 = 3_600_000;
 
 /// `clocks` is the time by most hubs' clocks.
-pub(super) fn add_to(report: &mut v1::HealthReport, state: &HubState, clocks: HubTime) {
+pub(super) fn add_to(report: &mut Report, state: &HubState, clocks: HubTime) {
     let long = |ms| spelt(Duration::from_millis(ms));
     if state.is_ahead_of(clocks) && !state.can_set_back_to(clocks) {
         let problem = format!(
@@ -19,7 +24,7 @@ pub(super) fn add_to(report: &mut v1::HealthReport, state: &HubState, clocks: Hu
              If it is right now and was wrong before, run `hubctl clock confirm`",
             long(state.now().0 - clocks.0)
         );
-        urgent::add(report, [problem]);
+        report.add([Kind::ClockWrong.problem(problem).with_urgency(Urgency::Urgent)]);
     } else if state.clock().longest_jump_ms() >= REPORTED_FROM_MS {
         let jump = format!(
             "the time has jumped by {}, because the server was off or its clock is wrong. Messages and bans do not expire for that \
@@ -28,10 +33,9 @@ pub(super) fn add_to(report: &mut v1::HealthReport, state: &HubState, clocks: Hu
         );
         // Without retention, only bans last longer, and a server that is off at night needs no operator each morning.
         if state.sites().retaining().any(|scope| state.sites().retention(scope) != v1::Retention::default()) {
-            report.problems.push(jump);
-            report.not_urgent += 1;
+            report.add([Kind::ClockWrong.problem(jump)]);
         } else {
-            report.notes.push(jump);
+            report.note([jump]);
         }
     }
 }

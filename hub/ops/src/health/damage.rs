@@ -2,9 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use loop_proto::{ids::ForumId, v1};
+use loop_proto::{
+    ids::ForumId,
+    problems::{Action, Extent, Kind, Request},
+    v1,
+};
 
-use super::urgent;
+use super::findings::Report;
 
 /// Entries of each set. The report says "at least", and `hubctl check` lists everything.
 const REMEMBERED_MAX: usize = 4096;
@@ -56,7 +60,7 @@ impl Damage {
     }
 
     /// The addresses of images are secrets, so files are only counted.
-    pub(super) fn add_to(&self, report: &mut v1::HealthReport) {
+    pub(super) fn add_to(&self, report: &mut Report) {
         let files = (!self.lost_files.is_empty())
             .then(|| format!("at least {} images or published files", self.lost_files.len()));
         let lost = named(&self.lost_forums).map(|forums| format!("messages of {forums}")).into_iter().chain(files).map(|what| {
@@ -64,9 +68,17 @@ impl Damage {
         });
         let undecided = named(&self.undecided_forums)
             .map(|forums| format!("the copies of {forums} differ, and the hubs cannot safely replace one: `hubctl verify FORUM` shows them"));
-        urgent::add(report, lost.chain(undecided));
+        report.add(lost.map(|text| Kind::Damage.problem(text)));
+        report.add(
+            undecided.map(|text| {
+                Kind::Damage.problem(text).with_remedy(Action::CheckForums, "hubctl verify FORUM")
+            }),
+        );
+        if !self.lost_forums.is_empty() || !self.lost_files.is_empty() {
+            report.refuse([Request::Read.refused(Extent::Partial, Kind::Damage)]);
+        }
         if self.repaired_copies > 0 {
-            report.notes.push(format!(
+            report.health.notes.push(format!(
                 "damaged copies repaired or replaced since this hub started: {}; its log names their peers",
                 self.repaired_copies
             ));

@@ -71,7 +71,7 @@ impl Health {
 }
 
 /// Lists the first of `count` names.
-fn first_of(names: impl IntoIterator<Item = impl Display>, count: u64) -> String {
+pub(super) fn first_of(names: impl IntoIterator<Item = impl Display>, count: u64) -> String {
     let mut named: Vec<String> = names.into_iter().take(NAMED_MAX).map(|name| name.to_string()).collect();
     if count > named.len() as u64 {
         named.push("…".to_owned());

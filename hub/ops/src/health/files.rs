@@ -30,13 +30,16 @@ pub(super) struct Holders {
     connected: BTreeSet<PeerId>,
     removed: BTreeSet<PeerId>,
     anchors: BTreeSet<PeerId>,
+    /// These are the connected volunteers that run on the machine of a hub.
+    beside_hubs: BTreeSet<PeerId>,
 }
 
 impl Holders {
-    pub fn new(state: &HubState, connected: BTreeSet<PeerId>) -> Self {
+    pub fn new(state: &HubState, connected: BTreeSet<PeerId>, beside_hubs: &BTreeSet<PeerId>) -> Self {
         let those =
             |are: fn(&Peer) -> bool| state.peers().filter(|peer| are(peer)).map(|peer| peer.id).collect();
         Self {
+            beside_hubs: &(beside_hubs & &connected) - &those(Peer::is_anchor),
             connected,
             removed: those(|peer| peer.state == PeerState::Removed),
             anchors: those(Peer::is_anchor),
@@ -49,6 +52,11 @@ impl FileCensus {
     pub fn count_unarchived(&mut self, files: &[&ContentFile], peers: &Holders, state: &HubState) {
         for same in files.chunk_by(|one, other| one.hash == other.hash) {
             self.unarchived.count_file(state, same[0], &peers.connected);
+            let volunteers = same[0].holders.iter().filter(|peer| !peers.anchors.contains(peer));
+            let mut connected = volunteers.filter(|peer| peers.connected.contains(peer)).peekable();
+            let is_only_beside_hubs =
+                connected.peek().is_some() && connected.all(|peer| peers.beside_hubs.contains(peer));
+            self.unarchived.beside_hubs += u64::from(is_only_beside_hubs && !state.archives_file(same[0]));
         }
     }
 

@@ -2,7 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use loop_proto::v1;
+use loop_proto::{
+    problems::{Request, Urgency},
+    v1,
+};
 use metrics::gauge;
 
 use super::{
@@ -63,16 +66,26 @@ pub(super) fn set_hubs(facts: &Facts, gauged: &mut BTreeSet<u64>) {
     }
 }
 
-/// Counts the problems of the finished report, so that one without a gauge of its own can alert too.
-pub(super) fn set_problems(report: &v1::HealthReport) {
-    for (urgency, count) in by_urgency(report) {
-        gauge!("loop_problems", "urgency" => urgency).set(count as f64);
+/// Counts the problems of the finished report. A kind gets its gauge when it first occurs, and keeps it in `gauged`.
+pub(super) fn set_problems(diagnosis: &v1::Diagnosis, gauged: &mut BTreeSet<(String, Urgency)>) {
+    let count = |is_counted: &dyn Fn(&v1::Problem) -> bool| {
+        diagnosis.problems.iter().filter(|one| is_counted(one)).count() as f64
+    };
+    for urgency in [Urgency::Urgent, Urgency::NotUrgent] {
+        gauge!("loop_problems", "urgency" => urgency.label())
+            .set(count(&|problem| problem.urgency() == urgency));
     }
-}
 
-fn by_urgency(report: &v1::HealthReport) -> [(&'static str, u64); 2] {
-    let urgent = (report.problems.len() as u64).saturating_sub(report.not_urgent);
-    [("urgent", urgent), ("not_urgent", report.not_urgent)]
+    gauged.extend(diagnosis.problems.iter().map(|problem| (problem.kind.clone(), problem.urgency())));
+    for (kind, urgency) in gauged.iter() {
+        let problems = count(&|problem| problem.kind == *kind && problem.urgency() == *urgency);
+        gauge!("loop_problems_by_kind", "kind" => kind.clone(), "urgency" => urgency.label()).set(problems);
+    }
+
+    for request in Request::ALL {
+        let is_refused = diagnosis.refused.iter().any(|refusal| refusal.request == request.label());
+        gauge!("loop_requests_failing", "request" => request.label()).set(f64::from(is_refused));
+    }
 }
 
 fn set_forums(walked: &Walked) {
@@ -84,17 +97,4 @@ fn set_forums(walked: &Walked) {
     gauge!("loop_forums_under_replicated_overdue").set(walked.overdue as f64);
     gauge!("loop_forums_under_replicated_longest_seconds")
         .set(walked.longest.unwrap_or_default().as_secs_f64());
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn problems_are_counted_by_urgency_and_notes_are_not() {
-        let mut report = v1::HealthReport { notes: vec![String::new()], ..Default::default() };
-        assert_eq!(by_urgency(&report), [("urgent", 0), ("not_urgent", 0)]);
-        (report.problems, report.not_urgent) = (vec![String::new(); 3], 1);
-        assert_eq!(by_urgency(&report), [("urgent", 2), ("not_urgent", 1)]);
-    }
 }

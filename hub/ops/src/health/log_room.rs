@@ -1,6 +1,7 @@
 //! Warns before the Raft log and the snapshots fill the disk. The anchor's limit does not cover them, so its own warning may never come.
 
 use loop_hub_consensus::group::Disk;
+use loop_proto::{problems::Kind, v1};
 
 use super::seen::Health;
 
@@ -8,15 +9,16 @@ use super::seen::Health;
 const MARGIN_BYTES: u64 = 32 << 20;
 
 impl Health {
-    pub(super) fn log_room_warning(&self) -> Option<String> {
+    pub(super) fn log_room_warning(&self) -> Option<v1::Problem> {
         let records_bytes = self.log.read(|state| state.counts().records_bytes);
         let room = scarce_room(self.mesh.group.disk(), self.config.min_free_bytes, records_bytes)?;
-        Some(format!(
+        let text = format!(
             "disk space is running out: h{} has {} MiB left for its log and snapshots, and then takes no new messages. \
              --anchor-disk-mib does not limit them: free some space, or lower --snapshot-entries and the bound records-bytes",
             self.mesh.group.own_id(),
             room >> 20
-        ))
+        );
+        Some(Kind::DiskLow.problem(text).about(self.config.hub_id))
     }
 }
 

@@ -2,15 +2,17 @@
 //!
 //! The state is the same on every hub, so no budget can limit it. Its size is estimated from the number of entries in each table.
 
-use loop_hub_consensus::group::Pressure;
-use loop_proto::v1;
+use std::sync::Arc;
+
+use loop_hub_consensus::{environment::MemoryMeter, group::Pressure};
+use loop_proto::{
+    problems::{Kind, Urgency},
+    v1,
+};
 use loop_raft_store::machine::HubState;
 use metrics::gauge;
 
-use super::{
-    overload::Problem,
-    seen::{Health, Memory},
-};
+use super::seen::{Health, Memory};
 
 const MIB: u64 = 1 << 20;
 
@@ -51,6 +53,17 @@ impl Health {
         });
     }
 
+    /// Reports from now on how much of the hub's memory counts against its budget.
+    #[doc(hidden)]
+    pub fn watch_memory_meter(&self, measure: Arc<MemoryMeter>) {
+        self.memory_meter.get_or_init(|| measure);
+    }
+
+    /// Returns the figure by which the hub keeps to its budget. It leaves out pages of the program that the kernel can take back.
+    pub(crate) fn counted_memory_bytes(&self) -> Option<u64> {
+        Some(self.memory_meter.get()?()?.counted_bytes(self.memory_budget_bytes()?))
+    }
+
     pub(crate) fn memory(&self) -> Option<v1::MemoryStatus> {
         let Memory { budget_bytes, windows, resident } = self.memory.get()?;
         let tables = self.log.read(tables);
@@ -63,7 +76,7 @@ impl Health {
     }
 
     /// Says what this hub does to stay within its budget, and how the operator can end that.
-    pub(super) fn memory_problem(&self) -> Option<Problem> {
+    pub(super) fn memory_problem(&self) -> Option<v1::Problem> {
         let pressure = self.mesh.group.memory.pressure();
         let effect = match pressure {
             Pressure::None | Pressure::ShrinkCaches => return None,
@@ -80,18 +93,20 @@ impl Health {
             memory.budget_bytes / MIB,
             largest_tables(&memory)
         );
-        Some(Problem { text, is_urgent: pressure == Pressure::TrickleWrites })
+        let urgency = if pressure == Pressure::TrickleWrites { Urgency::Urgent } else { Urgency::NotUrgent };
+        Some(Kind::MemoryShort.problem(text).about(self.config.hub_id).with_urgency(urgency))
     }
 
     /// Sets the gauges too.
-    pub(super) fn memory_warning(&self) -> Option<String> {
+    pub(super) fn memory_warning(&self) -> Option<v1::Problem> {
         let memory = self.memory()?;
         gauge!("loop_memory_budget_bytes").set(memory.budget_bytes as f64);
         gauge!("loop_memory_pressure").set(f64::from(self.mesh.group.memory.pressure() as u8));
         gauge!("loop_memory_state_bytes").set(memory.state_bytes as f64);
         gauge!("loop_memory_resident_bytes")
             .set(memory.resident_bytes.map_or(f64::NAN, |bytes| bytes as f64));
-        warning(self.mesh.group.own_id(), &memory, &self.mesh.group.others.memory_budgets())
+        let text = warning(self.mesh.group.own_id(), &memory, &self.mesh.group.others.memory_budgets())?;
+        Some(Kind::MemoryShort.problem(text))
     }
 }
 

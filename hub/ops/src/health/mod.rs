@@ -4,15 +4,17 @@
 //! Owns what this hub has seen of that. Soft state: every hub has its own, none of it is in the log, and nothing is
 //! decided from it.
 
+mod admission;
 mod archive;
 mod backups;
 mod below;
 mod census;
 mod clock;
 mod damage;
-mod duties;
 mod encryption;
+mod facts;
 mod files;
+mod findings;
 mod gauges;
 mod grpc;
 mod log_room;
@@ -22,13 +24,17 @@ mod own_problems;
 mod problems;
 mod progress;
 mod refused;
+mod reminders;
 mod replication;
 mod report;
 mod scrubs;
 mod seen;
+mod stalls;
 mod storage;
-mod urgent;
+mod watch;
 
 pub(crate) use backups::DRILL;
-pub use duties::{PAUSE_FACTOR as WALK_PAUSE_FACTOR, PORTION as WALK_PORTION};
+#[doc(hidden)]
+pub use findings::Report;
 pub use seen::{Beside, Health};
+pub use watch::{PAUSE_FACTOR as WALK_PAUSE_FACTOR, PORTION as WALK_PORTION};

@@ -6,7 +6,9 @@ use std::{collections::BTreeMap, time::Duration};
 
 use loop_proto::{
     overload::{Refusals, Resource},
+    problems::{Kind, Urgency},
     time::spelt,
+    v1,
 };
 use tokio::time::Instant;
 
@@ -16,12 +18,6 @@ const ENDS_AFTER: Duration = Duration::from_secs(60);
 const LOG_EVERY: Duration = Duration::from_secs(10);
 /// Fewer refusals are a short peak, for which nobody should be woken up.
 const URGENT_FROM: u64 = 10;
-
-/// One resource that is lacking.
-pub(crate) struct Problem {
-    pub text: String,
-    pub is_urgent: bool,
-}
 
 /// The current episodes of one hub.
 #[derive(Default)]
@@ -40,11 +36,12 @@ struct Episode {
 }
 
 impl Overload {
-    pub fn problems(&mut self, refusals: &Refusals, now: Instant) -> Vec<Problem> {
+    pub fn problems(&mut self, refusals: &Refusals, now: Instant) -> Vec<v1::Problem> {
         self.update(refusals, now);
-        let problem = |(resource, episode): (&Resource, &Episode)| Problem {
-            text: episode.describe(*resource, &self.connections_remedy, now),
-            is_urgent: episode.refused >= URGENT_FROM,
+        let problem = |(resource, episode): (&Resource, &Episode)| {
+            let text = episode.describe(*resource, &self.connections_remedy, now);
+            let urgency = if episode.refused >= URGENT_FROM { Urgency::Urgent } else { Urgency::NotUrgent };
+            Kind::Overload.problem(text).about(resource.label()).with_urgency(urgency)
         };
         self.episodes.iter().map(problem).collect()
     }
@@ -179,7 +176,7 @@ mod tests {
             assert_eq!(problems.len(), usize::from(expected.is_some()), "{second}");
             if let Some((words, is_urgent)) = expected {
                 assert!(problems[0].text.contains(words), "{}", problems[0].text);
-                assert_eq!(problems[0].is_urgent, is_urgent, "{second}");
+                assert_eq!(problems[0].is_urgent(), is_urgent, "{second}");
             }
             assert_eq!(overload.log_lines(&refusals, now).len(), usize::from(is_logged), "{second}");
         }

@@ -1,27 +1,30 @@
-//! The problems that only one hub can see: its overload, its memory, its certificate, its database, and the mail that it sends.
+//! What only one hub can see: its overload, its memory, its duties, its certificate and its database.
 //!
-//! An operator asks any one hub for the status. So each hub sends these problems to the others, for as long as it has some.
+//! An operator asks any one hub for the status. So each hub sends this to the others every few seconds.
 
 use std::time::Duration;
 
 use loop_hub_consensus::group::Pressure;
 use loop_hub_fleet::mesh::hub_problems::VALID_FOR;
 use loop_proto::{
+    ids::PeerId,
     overload::Resource,
+    problems::{Kind, Urgency},
     v1::{self, hub_service_client::HubServiceClient},
 };
 use metrics::counter;
 use tokio::time::{Instant, timeout};
 
-use super::{overload::Problem, seen::Health, urgent};
+use super::{findings::Report, seen::Health};
+use crate::archive_progress::ARCHIVE;
 
+/// Several reports in a row may be lost before the others forget this hub's problems.
 const SHARE_EVERY: Duration = Duration::from_secs(2);
 
 /// What this hub has last sent to the others.
 #[derive(Default)]
 pub(super) struct Sharing {
-    checked_at: Option<Instant>,
-    had_problems: bool,
+    sent_at: Option<Instant>,
     pressure: Pressure,
 }
 
@@ -32,8 +35,14 @@ impl Health {
         self.overload.lock().connections_remedy = remedy;
     }
 
+    /// Has the status include the problems of services that the hub uses, such as its certificate.
+    #[doc(hidden)]
+    pub fn watch_services(&self, problems: impl Fn() -> Vec<v1::Problem> + Send + Sync + 'static) {
+        self.services.get_or_init(|| Box::new(problems));
+    }
+
     /// Returns what this hub has refused lately for lack of resources.
-    pub(crate) fn overloads(&self) -> Vec<Problem> {
+    pub(crate) fn overloads(&self) -> Vec<v1::Problem> {
         self.overload.lock().problems(self.log.refusals(), Instant::now())
     }
 
@@ -45,47 +54,52 @@ impl Health {
     }
 
     /// Sets the metric of refusals too.
-    pub(super) fn add_problems_of_each_hub(&self, report: &mut v1::HealthReport) {
+    pub(super) fn add_problems_of_each_hub(&self, report: &mut Report) {
         for &resource in Resource::ALL {
             let total = self.log.refusals().total(resource);
             counter!("loop_overload_refusals_total", "resource" => resource.label()).absolute(total);
         }
 
-        let mut all = self.own_problems();
-        for mut other in self.mesh.presence.hub_problems.current() {
+        let own = self.own_problems();
+        let mut all = own.clone();
+        report.diagnosis.duties = self.log.duties().statuses(self.mesh.group.own_id());
+        for other in self.mesh.presence.hub_problems.current() {
             // Hubs that use the same service can have the very same problem.
-            other.urgent.retain(|problem| !all.urgent.contains(problem));
-            // `hubctl doctor` recognises these problems by their first words.
-            let quoted = |problem: &String| format!("h{} reports: {problem}", other.hub_id);
-            all.urgent.extend(other.urgent.iter().map(quoted));
-            all.not_urgent.extend(other.not_urgent.iter().map(quoted));
+            let is_new = |problem: &v1::Problem| {
+                !problem.is_urgent() || !own.iter().any(|known| known.text == problem.text)
+            };
+            // The hubctl of 0.4.0 recognises these sentences by their first words.
+            let quoted = |problem: v1::Problem| v1::Problem {
+                text: format!("h{} reports: {}", other.hub_id, problem.text),
+                reported_by: other.hub_id,
+                ..problem
+            };
+            all.extend(other.all_problems().into_iter().filter(is_new).map(quoted));
+            report.diagnosis.duties.extend(other.duties);
         }
 
-        urgent::add(report, all.urgent);
-        report.not_urgent += all.not_urgent.len() as u64;
-        report.problems.extend(all.not_urgent);
+        // Every hub finds out by itself that the archive is behind, and says more about it than the leader's duty does.
+        if report.has(Kind::ArchiveBehind) {
+            all.retain(|problem| !(problem.is(Kind::DutyFailed) && problem.subject == ARCHIVE.name));
+        }
+        report.add(all);
     }
 
-    /// Sends this hub's problems to the others when that is due, and one empty report when they have ended.
+    /// Sends this hub's problems and duties to the others when that is due.
     pub(super) fn share_own_problems(&self, sharing: &mut Sharing) {
         // The other hubs must slow their writers before this one runs out of memory.
         let pressure = self.mesh.group.memory.pressure();
         let is_same = std::mem::replace(&mut sharing.pressure, pressure) == pressure;
-        if is_same && sharing.checked_at.is_some_and(|at| at.elapsed() < SHARE_EVERY) {
+        if is_same && sharing.sent_at.is_some_and(|at| at.elapsed() < SHARE_EVERY) {
             return;
         }
-        sharing.checked_at = Some(Instant::now());
+        sharing.sent_at = Some(Instant::now());
         let others = self.mesh.group.others();
         if others.is_empty() {
             return;
         }
 
-        let own = self.own_problems();
-        let has_problems = !own.urgent.is_empty() || !own.not_urgent.is_empty();
-        let had_problems = std::mem::replace(&mut sharing.had_problems, has_problems);
-        if !has_problems && !had_problems {
-            return;
-        }
+        let own = self.to_share(pressure);
         for channel in others.iter().filter_map(|hub| self.mesh.group.channel(hub.node_id)) {
             let own = own.clone();
             tokio::spawn(async move {
@@ -95,20 +109,34 @@ impl Health {
         }
     }
 
-    fn own_problems(&self) -> v1::ShareProblemsRequest {
-        let mut urgent = Vec::new();
-        let mut not_urgent = Vec::new();
-        for Problem { text, is_urgent } in self.overloads().into_iter().chain(self.memory_problem()) {
-            let list = if is_urgent { &mut urgent } else { &mut not_urgent };
-            list.push(text);
-        }
-        urgent.extend((self.beside)());
-        let pressure = self.mesh.group.memory.pressure();
+    fn to_share(&self, pressure: Pressure) -> v1::ShareProblemsRequest {
+        let hub_id = self.mesh.group.own_id();
+        let presence = &self.mesh.presence;
+        let problems = self.own_problems();
+        let sentences = |urgency| {
+            let alike = problems.iter().filter(|problem| problem.urgency() == urgency);
+            alike.map(|problem| problem.text.clone()).collect()
+        };
+        let beside_hubs =
+            presence.peers_beside_hubs().into_iter().filter(|peer| presence.here(*peer).is_some());
         v1::ShareProblemsRequest {
-            hub_id: self.mesh.group.own_id(),
-            urgent,
-            not_urgent,
+            hub_id,
+            urgent: sentences(Urgency::Urgent),
+            not_urgent: sentences(Urgency::NotUrgent),
             slows_writes: pressure >= Pressure::SlowWrites,
+            problems,
+            duties: self.log.duties().statuses(hub_id),
+            machine: presence.machines.own().unwrap_or(0),
+            peers_beside_hubs: beside_hubs.map(PeerId::get).collect(),
         }
+    }
+
+    fn own_problems(&self) -> Vec<v1::Problem> {
+        let mut problems = self.overloads();
+        problems.extend(self.memory_problem());
+        problems.extend(self.services.get().into_iter().flat_map(|find| find()));
+        problems.extend((self.beside)().into_iter().map(|text| Kind::Other.problem(text)));
+        problems.extend(self.log.duties().problems());
+        problems
     }
 }

@@ -1,4 +1,4 @@
-//! What is not well, in sentences that say what to do next. Pure.
+//! Finds the problems of the group and its forums, with sentences that say what to do next. Pure.
 //!
 //! Peers are named as their volunteers called them; forums by number, because their names are secrets.
 
@@ -8,6 +8,7 @@ use loop_hub_consensus::group::{Disk, LinkMatrix, Shortage};
 use loop_proto::{
     disk_space::enough,
     ids::{ForumId, PeerId},
+    problems::{Kind, Urgency},
     time::{millis, spelt},
     v1,
 };
@@ -105,6 +106,8 @@ pub struct Copies {
     pub gaps: Ailing,
     /// Those with fewer than wanted for longer than the grace.
     pub overdue: Ailing,
+    /// Those that take no posts, because too many wait for their peers.
+    pub backlogged: Ailing,
 }
 
 /// Forums that something ails.
@@ -131,12 +134,9 @@ impl fmt::Display for NamedPeer {
     }
 }
 
-/// The whole report.
-pub fn report(facts: &Facts) -> v1::HealthReport {
+/// Returns the figures of the report. Its problems are added later.
+pub fn figures(facts: &Facts) -> v1::HealthReport {
     let count = |of: fn(&Copies) -> u64| facts.copies.as_ref().map_or(0, of);
-    let (mut problems, not_urgent) = problems(facts);
-    let can_wait = not_urgent.len() as u64;
-    problems.extend(not_urgent);
     v1::HealthReport {
         ready: is_ready(facts),
         quorum: facts.quorum,
@@ -146,8 +146,6 @@ pub fn report(facts: &Facts) -> v1::HealthReport {
         forums_below_wanted: count(|copies| copies.overdue.count),
         forums_with_gap: count(|copies| copies.gaps.count),
         grace_ms: millis(facts.grace),
-        problems,
-        not_urgent: can_wait,
         may_fail: u32::try_from(facts.may_fail()).ok(),
         ..Default::default()
     }
@@ -167,53 +165,59 @@ pub fn is_ready(facts: &Facts) -> bool {
         && facts.copies.as_ref().is_some_and(has_forums_to_serve)
 }
 
-/// What is not well, most urgent first: what stops everything, what is out of reach, what is in danger. Then what harms nobody now.
-fn problems(facts: &Facts) -> (Vec<String>, Vec<String>) {
+/// Returns the problems in the order of their weight: what stops everything, what is out of reach, and what is in danger.
+pub fn problems(facts: &Facts) -> Vec<v1::Problem> {
     let copies = facts.copies.as_ref();
     // Whoever is cut off cannot know which copies others see.
     let seen = copies.filter(|_| facts.quorum || away(facts).is_empty());
     let of = |ailing: fn(&Copies) -> &Ailing| seen.map(ailing).filter(|ailing| ailing.count > 0);
     let total = copies.map_or(0, |copies| copies.forums);
-    let last = of(|copies| &copies.last).map(|last| last_copy(last, total));
+    let about_forums = |kind: Kind, ailing: &Ailing, text: String| kind.problem(text).about(names(ailing));
+    let own = format!("h{}", facts.own);
     // Where there was never more than one peer, no copy was lost.
-    let (lost, never_more) = if facts.peers > 1 { (last, None) } else { (None, last) };
-    let urgent = [
-        (!facts.quorum).then(|| no_quorum(facts)),
-        facts.group().cannot_commit(),
-        strangers(facts),
-        (facts.is_committing() && !facts.current).then(|| not_current(facts)),
-        (!facts.has_room).then(|| NO_ROOM.to_owned()),
-        own_disk(facts.own, &facts.disks),
-        other_disks(&facts.disks),
-        (facts.peers_connected == 0).then(|| no_peer(facts)),
-        (facts.peers_connected > 0 && !facts.takes_forums).then(|| NO_NEW_FORUMS.to_owned()),
-        copies.is_none().then(|| NOT_LOOKED.to_owned()),
-        of(|copies| &copies.dead).map(|dead| without_live_copy(dead, total)),
-        of(|copies| &copies.gaps).map(|gaps| with_gap(gaps, total)),
-        facts.is_committing().then(|| stalled(&facts.stalled, total)).flatten(),
-        lost,
-        facts.is_committing().then(|| hubs_away(facts)).flatten(),
-        facts.quorum.then(|| facts.group().lagging()).flatten(),
-        facts.group().broken_links(),
+    let last_copy_urgency = if facts.peers > 1 { Urgency::Urgent } else { Urgency::NotUrgent };
+    let found = [
+        (!facts.quorum).then(|| Kind::NoMajority.problem(no_quorum(facts)).about(&own)),
+        facts.group().cannot_commit().map(|text| Kind::CannotCommit.problem(text)),
+        strangers(facts).map(|text| Kind::WrongSecret.problem(text).about(list(&facts.strangers))),
+        (facts.is_committing() && !facts.current)
+            .then(|| Kind::CatchingUp.problem(not_current(facts)).about(&own)),
+        (!facts.has_room).then(|| Kind::LogFull.problem(NO_ROOM)),
+        own_disk(facts.own, &facts.disks).map(|text| Kind::DiskFull.problem(text).about(&own)),
+        other_disks(&facts.disks).map(|text| Kind::DiskFull.problem(text).about(list(&facts.disks.short))),
+        (facts.peers_connected == 0).then(|| Kind::NoPeer.problem(no_peer(facts))),
+        copies.is_none().then(|| Kind::CatchingUp.problem(NOT_LOOKED).about(&own)),
+        of(|copies| &copies.dead)
+            .map(|dead| about_forums(Kind::ForumsUnreachable, dead, without_live_copy(dead, total))),
+        of(|copies| &copies.gaps).map(|gaps| about_forums(Kind::ForumsWithGap, gaps, with_gap(gaps, total))),
+        stalled(&facts.stalled, total)
+            .filter(|_| facts.is_committing())
+            .map(|text| about_forums(Kind::PeerStalled, &facts.stalled, text)),
+        of(|copies| &copies.backlogged)
+            .filter(|_| facts.has_room)
+            .map(|full| about_forums(Kind::ForumsBacklogged, full, backlogged(full, total))),
+        of(|copies| &copies.last).map(|last| {
+            about_forums(Kind::LastCopy, last, last_copy(last, total)).with_urgency(last_copy_urgency)
+        }),
+        hubs_away(facts)
+            .filter(|_| facts.is_committing())
+            .map(|text| Kind::HubAway.problem(text).about(list(&away(facts)))),
+        facts.group().lagging().filter(|_| facts.quorum).map(|text| Kind::HubLagging.problem(text)),
+        facts.group().broken_links().map(|text| Kind::LinkDown.problem(text)),
+        of(|copies| &copies.overdue).map(|overdue| {
+            about_forums(Kind::TooFewCopies, overdue, below_wanted(overdue, total, facts.grace))
+        }),
+        recognised(facts.recognised).map(|text| Kind::QuotaLow.problem(text).about("receipts")),
+        clocks_off(&facts.clocks_off).map(|text| Kind::ClockWrong.problem(text)),
     ];
-    let not_urgent = [
-        never_more,
-        of(|copies| &copies.overdue).map(|overdue| below_wanted(overdue, total, facts.grace)),
-        recognised(facts.recognised),
-        clocks_off(&facts.clocks_off),
-    ];
-    (urgent.into_iter().flatten().collect(), not_urgent.into_iter().flatten().collect())
+    found.into_iter().flatten().collect()
 }
 
 /// For how long the chat page sends a message again that was not answered (`KNOWN_BY_NUMBER`).
 const SENT_AGAIN_FOR: Duration = Duration::from_secs(600);
 
-const NO_ROOM: &str = "the log has no room for new messages, because peers have not taken what is in it: bring back those that \
+pub const NO_ROOM: &str = "the log has no room for new messages, because peers have not taken what is in it: bring back those that \
                        are away or behind (`hubctl peers`), or remove those that will not come back (`hubctl peer remove`)";
-
-const NO_NEW_FORUMS: &str = "nobody can open a new forum, because no peer takes one: those that are connected are paused, are being \
-                             emptied, or have no room left (`hubctl peers`); let one take forums again (`hubctl peer resume`), or \
-                             start another one";
 
 const NOT_LOOKED: &str = "this hub was started a moment ago and has not looked at its forums yet: ask again";
 
@@ -230,6 +234,12 @@ pub fn no_quorum(facts: &Facts) -> String {
     let hubs = facts.voters.len();
     if hubs == 0 {
         return format!("h{own} is in no group of hubs: start it with --bootstrap or --join");
+    }
+    if let (1, Some(ago)) = (hubs, facts.led_ago) {
+        return format!(
+            "h{own} has not answered for {}, so nothing is read or written: its machine or its disk stands still; look into its log",
+            spelt(ago)
+        );
     }
     let since = match facts.led_ago {
         Some(ago) => format!("no leader with a majority of hubs has answered h{own} for {}", spelt(ago)),
@@ -348,6 +358,13 @@ fn with_gap(gaps: &Ailing, total: u64) -> String {
     )
 }
 
+fn backlogged(full: &Ailing, total: u64) -> String {
+    format!(
+        "nobody can post in {}, because too many messages wait for their peers: bring those back (`hubctl tasks`, `hubctl peers`)",
+        forums(full, total)
+    )
+}
+
 fn last_copy(last: &Ailing, total: u64) -> String {
     let on = any_of(&last.peers).unwrap_or_else(|| "one peer".to_owned());
     let (has, them) = if last.count == 1 { ("has", "it") } else { ("have", "them") };
@@ -440,12 +457,17 @@ fn away(facts: &Facts) -> Vec<u64> {
 
 /// `2 of 13 forums (f178, f180)`.
 fn forums(ailing: &Ailing, total: u64) -> String {
+    let forums = if total == 1 { "forum" } else { "forums" };
+    format!("{} of {total} {forums} ({})", ailing.count, names(ailing))
+}
+
+/// `f178, f180`.
+fn names(ailing: &Ailing) -> String {
     let mut named: Vec<String> = ailing.forums.iter().map(ToString::to_string).collect();
     if ailing.count > named.len() as u64 {
         named.push("…".to_owned());
     }
-    let forums = if total == 1 { "forum" } else { "forums" };
-    format!("{} of {total} {forums} ({})", ailing.count, named.join(", "))
+    named.join(", ")
 }
 
 /// `p3 "attic" or p6 "shed"`; nothing for nobody.

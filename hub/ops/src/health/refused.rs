@@ -1,12 +1,12 @@
 //! What status says of the peers that this hub turns away.
 //!
-//! Only a peer that is ahead of the log is a problem, because it shows that this server may be outdated. The others are notes: the
-//! operator has wanted them refused, or any stranger can cause them.
+//! A peer that has lost its database is a problem. So is one that is ahead of the log, because this server may be outdated. The others
+//! are notes: the operator has wanted them refused, or any stranger can cause them.
 
 use loop_hub_fleet::mesh::refused::{Cause, Refusal};
-use loop_proto::{time::spelt, v1};
+use loop_proto::{problems::Kind, time::spelt};
 
-use super::{problems::NamedPeer, seen::Health};
+use super::{findings::Report, problems::NamedPeer, seen::Health};
 
 /// So many refusals of one cause are spelt out. The log has the others.
 const NAMED_MAX: usize = 5;
@@ -14,8 +14,11 @@ const NAMED_MAX: usize = 5;
 const IF_AHEAD: &str = "If another server has replaced this one, stop this one. If that was only a trial, remove the peer \
                         (`hubctl peer remove`), run `loop-peer reset-identity` there, and invite it again";
 
+const IF_NO_DATABASE: &str =
+    "Its copies do not count. Ask its owner to read `loop-peer status`, or remove it (`hubctl peer remove`)";
+
 impl Health {
-    pub(super) fn add_refused(&self, report: &mut v1::HealthReport) {
+    pub(super) fn add_refused(&self, report: &mut Report) {
         let mut refusals = self.mesh.presence.refused.recent();
         refusals.retain(|refusal| self.still_holds(refusal));
         for alike in refusals.chunk_by(|one, next| one.cause == next.cause) {
@@ -26,11 +29,17 @@ impl Health {
             }
 
             let text = named.join(". ");
-            if alike[0].cause == Cause::Ahead {
-                report.problems.push(format!("{text}. {IF_AHEAD}"));
-                report.not_urgent += 1;
-            } else {
-                report.notes.push(text);
+            let subject = alike[0].peer.map(|peer| peer.to_string()).unwrap_or_default();
+            match alike[0].cause {
+                Cause::NoDatabase => {
+                    report.add([Kind::PeerWithoutDatabase
+                        .problem(format!("{text}. {IF_NO_DATABASE}"))
+                        .about(subject)]);
+                }
+                Cause::Ahead => {
+                    report.add([Kind::PeerAhead.problem(format!("{text}. {IF_AHEAD}")).about(subject)])
+                }
+                Cause::Unwanted | Cause::Copy | Cause::Limit | Cause::Stranger => report.note([text]),
             }
         }
     }
@@ -40,7 +49,9 @@ impl Health {
         let Some(peer) = refusal.peer else { return true };
         let is_unwanted = self.log.read(|state| state.unwanted(peer).is_some());
         match refusal.cause {
-            Cause::Ahead | Cause::Limit => !is_unwanted && self.mesh.presence.find(peer).is_none(),
+            Cause::NoDatabase | Cause::Ahead | Cause::Limit => {
+                !is_unwanted && self.mesh.presence.find(peer).is_none()
+            }
             Cause::Unwanted => is_unwanted,
             Cause::Copy | Cause::Stranger => true,
         }

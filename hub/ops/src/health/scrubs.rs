@@ -1,6 +1,6 @@
 //! How far hubs and peers are with ridding their files of what was deleted.
 
-use loop_proto::v1;
+use loop_proto::{problems::Kind, v1};
 use loop_raft_store::machine::{HubState, Peer, PeerState, sites::Value};
 
 use super::seen::Health;
@@ -61,7 +61,7 @@ impl Health {
     }
 
     /// Says what should have been erased by now.
-    pub(super) fn overdue_erasures(&self) -> Option<String> {
+    pub(super) fn overdue_erasures(&self) -> Option<v1::Problem> {
         let now_ms = self.log.now().0;
         let (due_ms, unfinished) = self.log.read(|state| {
             let date_ms = now_ms.checked_sub(state.bounds().erase_within_ms)?;
@@ -84,7 +84,9 @@ impl Health {
         ];
         let causes: Vec<String> = causes.into_iter().flatten().collect();
         (!causes.is_empty()).then(|| {
-            format!("erasures are overdue: {}. `hubctl erase wait` tries now", causes.join(", and "))
+            let text =
+                format!("erasures are overdue: {}. `hubctl erase wait` tries now", causes.join(", and "));
+            Kind::ErasureOverdue.problem(text)
         })
     }
 }

@@ -8,15 +8,19 @@ use std::{
 
 use loop_hub_consensus::{
     config::ConsensusConfig,
+    environment::MemoryMeter,
     log::{AgreedLog, IndexHistory},
     raft::HubRaftNode,
 };
-use loop_hub_fleet::{config::FleetConfig, mesh::Mesh};
-use loop_proto::{ids::ForumId, v1};
+use loop_hub_fleet::{config::FleetConfig, content::Content, mesh::Mesh, placement::Placement};
+use loop_proto::{ids::ForumId, problems::Urgency, sites::Scope, v1};
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use super::{below::Below, census::Census, damage::Damage, files::FileCensus, overload::Overload};
+use super::{
+    below::Below, census::Census, damage::Damage, files::FileCensus, findings::Report, overload::Overload,
+    stalls::Stalls,
+};
 use crate::archive_progress::ArchiveProgress;
 
 /// Forums named that have been short of copies for too long.
@@ -37,6 +41,13 @@ pub struct Health {
     pub(super) fleet: Arc<FleetConfig>,
     /// What is not well beside all this.
     pub(super) beside: Beside,
+    /// This finds the problems of what the hub uses, as values.
+    pub(super) services: OnceLock<Services>,
+    pub(super) choosers: OnceLock<Choosers>,
+    pub(super) sample_sites: Mutex<SampleSites>,
+    pub(super) stalls: Mutex<Stalls>,
+    /// These kinds and urgencies of problems have gauges.
+    pub(super) gauged_kinds: Mutex<BTreeSet<(String, Urgency)>>,
     pub(super) below: Mutex<Below>,
     pub(super) last: LastReport,
     /// Where the task log ended lately.
@@ -52,9 +63,25 @@ pub struct Health {
     /// What is wrong with this hub's anchor.
     pub(super) anchor_problem: Mutex<Option<String>>,
     pub(super) memory: OnceLock<Memory>,
+    pub(super) memory_meter: OnceLock<Arc<MemoryMeter>>,
     /// What this hub has refused lately for lack of resources.
     pub(super) overload: Mutex<Overload>,
     walked: Mutex<Option<Arc<Walked>>>,
+}
+
+type Services = Box<dyn Fn() -> Vec<v1::Problem> + Send + Sync>;
+
+/// The parts of a hub that choose peers for real requests.
+pub(super) struct Choosers {
+    pub placement: Arc<Placement>,
+    pub content: Arc<Content>,
+}
+
+/// Some sites that stand for all. Of each sort, the largest and the smallest are tried, because a large site runs out of room first.
+#[derive(Default)]
+pub(super) struct SampleSites {
+    pub sites: Vec<Scope>,
+    pub kept_until: Option<Instant>,
 }
 
 /// What a hub knows of its memory beside the state, bytes.
@@ -92,6 +119,11 @@ impl Health {
             config,
             fleet,
             beside,
+            services: OnceLock::new(),
+            choosers: OnceLock::new(),
+            sample_sites: Mutex::default(),
+            stalls: Mutex::default(),
+            gauged_kinds: Mutex::default(),
             below,
             last,
             records,
@@ -101,6 +133,7 @@ impl Health {
             archive: ArchiveProgress::default(),
             anchor_problem: Mutex::default(),
             memory: OnceLock::new(),
+            memory_meter: OnceLock::new(),
             overload: Mutex::default(),
             walked,
         })
@@ -141,11 +174,11 @@ impl Health {
 
 /// The last report, and when it was begun.
 #[derive(Default)]
-pub(super) struct LastReport(Mutex<Option<(Instant, v1::HealthReport)>>);
+pub(super) struct LastReport(Mutex<Option<(Instant, Report)>>);
 
 impl LastReport {
     /// That one, or a new one, for which all who ask meanwhile wait.
-    pub fn or(&self, make: impl FnOnce() -> v1::HealthReport) -> v1::HealthReport {
+    pub fn or(&self, make: impl FnOnce() -> Report) -> Report {
         let (mut last, now) = (self.0.lock(), Instant::now());
         match &*last {
             Some((at, report)) if now.duration_since(*at) < SHARED_FOR => report.clone(),
@@ -167,7 +200,7 @@ mod tests {
         let (last, made) = (LastReport::default(), Cell::new(0));
         let ask = || {
             let make = || v1::HealthReport { forums: made.replace(made.get() + 1), ..Default::default() };
-            last.or(make).forums
+            last.or(|| Report { health: make(), ..Report::default() }).health.forums
         };
         assert!((0..1000).all(|_| ask() == 0) && made.get() == 1);
         advance(SHARED_FOR).await;

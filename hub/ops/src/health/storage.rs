@@ -1,11 +1,16 @@
 //! What status says of disk limits: where the data is, how much room is left, and why nothing can move.
 
 use loop_hub_fleet::placement::space::{Space, Watermark, are_enough};
-use loop_proto::{ids::PeerId, uploads::UPLOAD_BYTES_MAX, v1};
+use loop_proto::{
+    ids::PeerId,
+    problems::{Extent, Kind, Request},
+    uploads::UPLOAD_BYTES_MAX,
+    v1,
+};
 use loop_raft_store::machine::{Peer, PeerState};
 use metrics::gauge;
 
-use super::{problems::NamedPeer, seen::Health, urgent};
+use super::{findings::Report, problems::NamedPeer, seen::Health};
 
 /// Peers that one problem names.
 const NAMED_MAX: usize = 3;
@@ -75,7 +80,7 @@ impl Health {
     }
 
     /// Warns of peers near their limits. That is urgent once something is refused.
-    pub(super) fn add_storage(&self, report: &mut v1::HealthReport) {
+    pub(super) fn add_storage(&self, report: &mut Report) {
         gauge!("loop_volunteer_only_bytes").set(self.storage().volunteer_only_bytes as f64);
         let disks = self.peer_disks();
         let mut crowded: Vec<&Disk> =
@@ -90,19 +95,21 @@ impl Health {
         let needs_trusted = self.log.read(|state| state.needs_trusted_peer(None));
         let takes_images =
             disks.iter().any(|disk| (disk.peer.is_trusted() || !needs_trusted) && disk.takes_images());
-        let refused = match (self.walked().map_or(0, |walked| walked.census.out_of_room), takes_images) {
+        let full_forums = self.walked().map_or(0, |walked| walked.census.out_of_room);
+        report.refuse((full_forums > 0).then(|| Request::Post.refused(Extent::Partial, Kind::PeersFull)));
+        report.refuse((!takes_images).then(|| Request::Image.refused(Extent::Partial, Kind::PeersFull)));
+        let refused = match (full_forums, takes_images) {
             (0, true) => None,
             (0, false) => Some("new images".to_owned()),
             (forums, true) => Some(format!("messages in {forums} forums")),
             (forums, false) => Some(format!("new images, and messages in {forums} forums")),
         };
         let facts = format!("{}. {}", named.join(", "), self.why_crowded(&disks));
-        if let Some(refused) = refused {
-            urgent::add(report, [format!("there is no room for {refused}: {facts}")]);
-        } else {
-            report.problems.push(format!("disk space is running out: {facts}"));
-            report.not_urgent += 1;
-        }
+        let problem = match refused {
+            Some(refused) => Kind::PeersFull.problem(format!("there is no room for {refused}: {facts}")),
+            None => Kind::PeersFilling.problem(format!("disk space is running out: {facts}")),
+        };
+        report.add([problem.about(crowded[0].peer.id)]);
     }
 
     fn why_crowded(&self, disks: &[Disk]) -> &'static str {

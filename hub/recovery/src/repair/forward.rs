@@ -484,6 +484,7 @@ impl Forward<'_> {
             let row = placeholder(row);
             if ciphertext_in(&row).is_some() {
                 self.changes.placeholders += 1;
+                self.state.note_unreadable(forum);
             } else {
                 self.changes.unkept.push(id);
             }

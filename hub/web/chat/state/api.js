@@ -226,13 +226,22 @@ export function post(path, fields) {
 }
 
 /**
- * The name of the text for an answer that served nothing. The hub's own sentences are in English only.
- * @param {Pick<Answer, 'sentence'>} answer
+ * Hubs up to release 0.4.0 send no reason on AtomJump's routes, so their words stand in for it.
+ * @type {[string, RegExp][]}
  */
-export const outageOf = (answer) => (/no peer that holds|when a peer returns/.test(answer.sentence) ? 'deserted' : 'unserved');
+const WORDS_OF_OLDER_HUBS = [['NO_PEER', /no peer that holds/], ['PENDING', /when a peer returns/], ['UPGRADING', /have been upgraded/]];
+
+/** @param {Pick<Answer, 'sentence' | 'reason'>} answer */
+const reasonOf = (answer) => answer.reason || (WORDS_OF_OLDER_HUBS.find(([, words]) => words.test(answer.sentence))?.[0] ?? '');
+
+/**
+ * The name of the text for an answer that served nothing. The hub's own sentences are in English only.
+ * @param {Pick<Answer, 'sentence' | 'reason'>} answer
+ */
+export const outageOf = (answer) => (['NO_PEER', 'PENDING'].includes(reasonOf(answer)) ? 'deserted' : 'unserved');
 
 /** @param {Answer} answer */
-export const isAfterUpgrade = (answer) => answer.sentence.includes('have been upgraded');
+export const isAfterUpgrade = (answer) => reasonOf(answer) === 'UPGRADING';
 
 /**
  * Why a site takes no message, and until when.

@@ -1,17 +1,27 @@
-// Lists the hubs, and shows all charts and the mail of the one that serves this page.
+// Lists the hubs and their duties, and shows all charts and the mail of the one that serves this page.
 import { fillTable } from '../table.js';
 import { setText } from '../widgets.js';
-import { count, duration, size } from '../words.js';
+import { capitalized, count, duration, size } from '../words.js';
 import { ALL_MEASURES, chartsPoll } from './charts.js';
 import { renderMailForm } from './mail-form.js';
 
 /**
+ * @typedef {import('../types.js').Duty} Duty
  * @typedef {import('../types.js').Hub} Hub
  * @typedef {import('../types.js').Summary} Summary
  */
 
 /** @type {Record<string, string>} */
 const ROLES = { leader: 'Leader', voter: 'Follower', observer: 'Observer' };
+
+/** @type {Record<string, import('../words.js').Status>} */
+const DUTY_STATES = {
+  starting: { text: 'Starting', tone: 'idle' },
+  ok: { text: 'Working', tone: 'good' },
+  retrying: { text: 'Trying again', tone: 'warn' },
+  failing: { text: 'Failing', tone: 'bad' },
+  overdue: { text: 'Overdue', tone: 'bad' },
+};
 
 /**
  * @param {Hub} hub
@@ -52,6 +62,26 @@ function hubRow(hub, own) {
   };
 }
 
+/** @param {number | null} ageMs */
+const ago = (ageMs) => (ageMs === null ? '–' : `${duration(ageMs)} ago`);
+
+/**
+ * @param {Duty} duty
+ * @returns {import('../table.js').Row}
+ */
+function dutyRow(duty) {
+  return {
+    key: `${duty.hub} ${duty.name}`,
+    cells: [
+      { text: duty.name, note: capitalized(duty.about) },
+      `Hub ${duty.hub}`,
+      DUTY_STATES[duty.state] ?? duty.state,
+      ago(duty.success_age_ms),
+      { text: ago(duty.error_age_ms), note: duty.last_error.replaceAll('`', '') },
+    ],
+  };
+}
+
 /** @param {Summary} summary */
 function describeSharing({ moved }) {
   const total = moved ? moved.hub + moved.readers + moved.kept : 0;
@@ -70,6 +100,7 @@ export const hubsScreen = {
     const { outbox } = summary;
     fillTable('hubs', summary.hubs.map((hub) => hubRow(hub, summary.answered_by)));
     setText('hubs-note', `Visitors have ${count(summary.sessions, 'session')}. ${describeSharing(summary)}`);
+    fillTable('duties', (summary.health?.duties ?? []).map(dutyRow));
     setText('outbox', outbox ? `Notifications waiting: ${outbox.for_mail} for mail, and ${outbox.for_webhooks} for webhooks.` : '');
     renderMailForm(summary);
   },

@@ -2,9 +2,10 @@
 import { byId, h } from '../../chat/view/dom.js';
 import { state, titleOf } from '../state.js';
 import { redraw, sentence, setSentence, setText } from '../widgets.js';
-import { count, dateAndTime, withNames } from '../words.js';
+import { capitalized, count, dateAndTime, withNames } from '../words.js';
 import { chartsPoll, MAIN_MEASURES } from './charts.js';
 import { chooseForum, picturePolls, renderPicture } from './cluster.js';
+import { renderProblems } from './problems.js';
 
 /**
  * @typedef {import('../types.js').Summary} Summary
@@ -34,7 +35,11 @@ const EVENT_TONES = { good: 'good', info: 'idle', warning: 'warn' };
  * @param {Summary} summary
  * @returns {Status}
  */
-export const verdictOf = (summary) => (state.isLost ? { text: 'No answer', tone: 'bad' } : VERDICTS[summary.overview.state]);
+export function verdictOf({ overview, health }) {
+  if (state.isLost) return { text: 'No answer', tone: 'bad' };
+  if (overview.state === 'warning' && health?.refused.length) return { text: 'Partly working', tone: 'bad' };
+  return VERDICTS[overview.state];
+}
 
 /**
  * @param {string} id
@@ -61,7 +66,8 @@ function renderAnswers(summary) {
     showAnswer('next', { text: 'Check the hub' }, 'See whether it runs, and whether you can reach it. In a cluster, open another hub’s dashboard.');
     return;
   }
-  showAnswer('working', verdictOf(summary), overview.working);
+  const doubt = overview.new_server ? ` ${capitalized(overview.new_server)}.` : '';
+  showAnswer('working', verdictOf(summary), overview.working + doubt);
   showAnswer('loss', overview.is_safe ? { text: 'Protected', tone: 'good' } : { text: 'Data at risk', tone: 'warn' }, overview.loss);
 
   // The hub's advice repeats the first problem, which is listed in full right below the cards.
@@ -101,10 +107,7 @@ export const overviewScreen = {
     const events = summary.events.map(withTitle);
     renderAnswers(summary);
     renderPicture(summary);
-
-    const problems = (summary.health?.problems ?? []).map((problem) => withNames(problem, summary.peers));
-    byId('problems-card').hidden = !problems.length;
-    redraw(byId('problems'), problems, () => problems.map((problem) => h('li', {}, ...sentence(problem))));
+    renderProblems(summary);
 
     const steps = (overview.encryption ?? []).map((step) => withNames(step, summary.peers));
     byId('encryption-card').hidden = !steps.length;

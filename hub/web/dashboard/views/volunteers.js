@@ -28,12 +28,30 @@ const ORDERS = {
 let showsAll = false;
 
 /**
+ * Asks the operator before a drain, and before any order that would make visitors' requests fail.
+ * @param {number} peer
+ * @param {string} state
+ */
+async function isConfirmed(peer, state) {
+  if (state === 'active') return true;
+
+  /** @type {{ clauses: string[] }} */
+  const { clauses } = await order('/api/peer/preview', { peer, state });
+  if (state === 'paused' && !clauses.length) return true;
+
+  const question = state === 'paused' ? `Pause ${nameOf(peer)}?` : `Move all forums from ${nameOf(peer)} to other machines?`;
+  const warnings = clauses.map((clause) => `Visitors then cannot ${clause}.`);
+  return confirm([question, ...warnings, '“Resume” stops this.'].join(' '));
+}
+
+/**
  * @param {number} peer
  * @param {string} state
  */
 function setPeerState(peer, state) {
-  if (state === 'draining' && !confirm(`Move all forums from ${nameOf(peer)} to other machines? “Resume” stops this.`)) return;
-  attempt(() => order('/api/peer', { peer, state }));
+  attempt(async () => {
+    if (await isConfirmed(peer, state)) await order('/api/peer', { peer, state });
+  });
 }
 
 /** @param {Peer} peer */

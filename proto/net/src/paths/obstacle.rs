@@ -12,6 +12,8 @@ use rustix::{
     process::getuid,
 };
 
+use crate::shell::shell_word;
+
 /// A mistyped name is compared with at most this many of its neighbours.
 const NEIGHBOURS_MAX: usize = 5000;
 
@@ -97,7 +99,7 @@ fn denied(path: &Path, tree: Option<&Path>) -> Obstacle {
     // `chown -R` follows no links, so the command names the real place.
     let real = |path: &Path| fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
     let top = if real(path).starts_with(real(tree)) { real(tree) } else { real(path) };
-    let top = shell_word(&top);
+    let top = shell_word(&top.to_string_lossy());
     let chown = format!("`sudo chown -R {user} {top}`");
     let remedy = if owner == user {
         format!("run `chmod -R u+rwX {top}`")
@@ -107,12 +109,6 @@ fn denied(path: &Path, tree: Option<&Path>) -> Obstacle {
         format!("run {chown}. A start or a copy by another user leaves such files")
     };
     Obstacle::new(cause, remedy)
-}
-
-fn shell_word(path: &Path) -> String {
-    let text = path.display().to_string();
-    let is_plain = text.chars().all(|c| c.is_alphanumeric() || "/._-".contains(c));
-    if is_plain { text } else { format!("'{}'", text.replace('\'', r"'\''")) }
 }
 
 /// Returns the user's name, or else the number.
@@ -167,7 +163,10 @@ fn check_mounted(path: &Path, above: &Path) -> Result<(), Obstacle> {
     find().map_or(Ok(()), |point| {
         Err(Obstacle::new(
             format!("{} is on a disk that is not mounted", path.display()),
-            format!("run `sudo mount {}`, or take that disk out of /etc/fstab", shell_word(&point)),
+            format!(
+                "run `sudo mount {}`, or take that disk out of /etc/fstab",
+                shell_word(&point.to_string_lossy())
+            ),
         ))
     })
 }

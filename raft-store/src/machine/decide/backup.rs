@@ -10,6 +10,7 @@ use super::{
         command::{BackupStep, StoreSessions},
         erasure::ErasureChange,
         evolve::Change,
+        level,
         sites::{Entry, Kind, Value},
         state::HubState,
         tombstones::Tombstone,
@@ -24,7 +25,11 @@ pub(super) fn decide(state: &HubState, step: BackupStep) -> Decided {
     let known = state.sites.backups();
     match step {
         BackupStep::Verified => {
-            Ok(Decision::done(vec![noted(v1::BackupState { verified_at_ms: state.now.0, ..known })]))
+            let mut changes = vec![noted(v1::BackupState { verified_at_ms: state.now.0, ..known })];
+            if state.level >= level::REMINDERS {
+                changes.push(Change::RemindersSet(state.reminders.after_backup(state.now)));
+            }
+            Ok(Decision::done(changes))
         }
         BackupStep::Begin { ids, restoration, holds_visitors } => {
             let most = Kind::Restoration.limits().0;

@@ -2,7 +2,12 @@
 
 use loop_proto::v1::extension::Command;
 
-use super::{super::state::HubState, backup, decision::Decided, erasure, rewriting, subscribers};
+use super::{
+    super::{evolve::Change, state::HubState},
+    backup,
+    decision::{Decided, Decision},
+    erasure, rewriting, subscribers,
+};
 
 pub(in super::super) fn decide(state: &HubState, command: Command) -> Decided {
     match command {
@@ -13,5 +18,10 @@ pub(in super::super) fn decide(state: &HubState, command: Command) -> Decided {
         Command::PeersScrubbed(command) => rewriting::peers_scrubbed(state, &command),
         Command::AdoptSubscribers(command) => subscribers::adopt(state, command),
         Command::AdoptMessageKey(key) => backup::adopt_message_key(state, &key),
+        Command::Remind(command) => {
+            let is_open = |forum| state.forum(forum).is_some();
+            let reminders = state.reminders.after(command, is_open, state.sites.backups().verified_at_ms);
+            Ok(Decision::done(vec![Change::RemindersSet(reminders)]))
+        }
     }
 }

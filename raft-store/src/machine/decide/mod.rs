@@ -12,6 +12,7 @@ mod content;
 mod conversations;
 mod decision;
 mod drafts;
+pub(super) mod dry_run;
 mod erasure;
 pub(super) mod extension;
 mod forums;

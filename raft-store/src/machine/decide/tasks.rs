@@ -138,7 +138,11 @@ impl<'a> NewTask<'a> {
     }
 }
 
-fn check_task_bounds(state: &HubState, forum: &Forum, request_bytes: u64) -> Result<(), v1::Rejection> {
+pub(super) fn check_task_bounds(
+    state: &HubState,
+    forum: &Forum,
+    request_bytes: u64,
+) -> Result<(), v1::Rejection> {
     let bounds = &state.bounds;
     if request_bytes > bounds.request_bytes_max {
         return Err(rejection(RejectionCode::Malformed, request_bytes, bounds.request_bytes_max));

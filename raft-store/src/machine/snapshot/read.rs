@@ -73,6 +73,10 @@ pub(super) fn state(frames: &mut Reader<'_>, known: u32) -> Read<HubState> {
     state.old_plaintext.has_old_users = head.has_old_users;
     state.old_plaintext.rewritten_at_ms = head.rewritten_at_ms;
     state.old_plaintext.peers = head.plaintext_peers.iter().copied().filter_map(PeerId::new).collect();
+    state.reminders.unreadable_forums =
+        head.unreadable_forums.iter().copied().filter_map(ForumId::new).collect();
+    state.reminders.backups_ms.clone_from(&head.backups_ms);
+    state.reminders.final_backup_ms = head.final_backup_ms;
     if !head.message_key.is_empty() {
         state.message_key =
             Some(MessageKey::from_bytes(&head.message_key).ok_or(bad("the key of messages"))?);

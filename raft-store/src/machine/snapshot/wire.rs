@@ -102,6 +102,13 @@ pub(super) struct Head {
     pub plaintext_peers: Vec<u32>,
     #[prost(uint64, tag = "43")]
     pub edited_texts: u64,
+    /// These three are the fields of `Reminders`.
+    #[prost(uint32, repeated, tag = "44")]
+    pub unreadable_forums: Vec<u32>,
+    #[prost(uint64, repeated, tag = "45")]
+    pub backups_ms: Vec<u64>,
+    #[prost(uint64, tag = "46")]
+    pub final_backup_ms: u64,
 }
 
 /// Some tombstones, entries of the index of authors, or hashes of edited texts: two numbers of each.

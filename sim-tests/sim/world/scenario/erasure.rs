@@ -5,9 +5,10 @@ use loop_proto::v1::PeerState;
 use super::{begin, mixed::strikes, secs, strike};
 use crate::world::{
     Failure, World,
+    disk::Knobs,
     faults::{self, Kind},
     operator::Order,
-    visitor::eraser::Stage,
+    visitor::eraser::{ERASED, Stage},
     volunteers::Exit,
 };
 
@@ -74,6 +75,39 @@ pub(super) fn erasure(world: &mut World) -> Result<(), Failure> {
         return Err(Failure("no scrub has followed the erasure".into()));
     }
     Ok(())
+}
+
+/// A follower's disk hangs while entries are on their way to it. The leader must still remove erased text from its own log.
+pub(super) fn hung_follower(world: &mut World) -> Result<(), Failure> {
+    begin(world)?;
+    until(world, "the newest level", |world| world.ledger.is_drafting())?;
+    world.desk.order(Order::EraseWithin(9000));
+    until(world, "the operator is done", |world| world.desk.is_idle())?;
+    let leader = world.leader().expect("a hub leads");
+    let follower = (leader + 1) % world.hubs.len();
+    world.hubs[follower].disk.set(Knobs { slow: secs(3600), ..Knobs::default() });
+
+    let stage = world.add_eraser();
+    until(world, "written", |_| *stage.lock() == Stage::Written)?;
+    world.oracle.pause(true);
+    let text = format!("{ERASED}-1");
+    let has_text = |world: &World| world.hubs[leader].disk.contains(text.as_bytes());
+    if !has_text(world) {
+        return Err(Failure("the search does not find the text before its erasure".into()));
+    }
+    *stage.lock() = Stage::Regretted;
+    until(world, "erased", |world| *stage.lock() >= Stage::Pending && !world.ledger.is_erasing())?;
+    *stage.lock() = Stage::Reading;
+    world.run_until("the leader has purged the erased text", secs(90), |world| {
+        // A search takes long, so it is made only every few seconds.
+        world.run_for(secs(3)).map_err(|failure| failure.0)?;
+        if has_text(world) { Err("it is still on its disk".into()) } else { Ok(()) }
+    })?;
+
+    world.hubs[follower].disk.set(Knobs::default());
+    world.crash_hub(follower, secs(1));
+    world.oracle.pause(false);
+    world.settle()
 }
 
 fn until(world: &mut World, what: &str, holds: impl Fn(&World) -> bool) -> Result<(), Failure> {

@@ -18,6 +18,7 @@ mod lost_hubs;
 mod mixed;
 mod moves;
 mod narrated;
+mod orders;
 mod outdated;
 mod peers;
 mod phased;
@@ -43,6 +44,7 @@ pub use self::{
     hubs::ALL_REPLACED,
     links::{PATTERN_PARTS, link_patterns},
     moves::{GREW, LATE, move_steps},
+    orders::VERDICTS,
     outdated::KEPT,
     phased::PARTS,
     promises::{RECOVERIES, SITUATIONS},
@@ -344,6 +346,18 @@ pub const SCENARIOS: &[Scenario] = &[
     .in_a(private::shape),
     Scenario::new("narrated", "one failover and one migration, told in sentences", narrated::narrated)
         .in_a(narrated::shape),
+    Scenario::new(
+        "operators-orders",
+        "status says what visitors can do, whatever an operator has ordered",
+        orders::orders,
+    )
+    .in_a(orders::shape),
+    Scenario::new(
+        "hung-follower",
+        "a follower's disk hangs, and the leader still purges erased text",
+        erasure::hung_follower,
+    )
+    .in_a(three_hubs),
 ];
 
 /// The story of this name.

@@ -10,7 +10,8 @@ use super::site_client::{Client, PAUSE, post, read};
 use crate::world::World;
 
 const FORUM: &str = "ajps_erasure";
-const ERASED: &str = "regretful";
+/// The messages that will be erased begin with this.
+pub const ERASED: &str = "regretful";
 const KEPT: &str = "bystander";
 const MESSAGES: u64 = 10;
 

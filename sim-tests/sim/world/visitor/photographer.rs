@@ -19,7 +19,10 @@ use tokio::{
 use super::site_client::{Client, PAUSE};
 use crate::{
     images::noise,
-    world::{World, net::HTTP_PORT},
+    world::{
+        World,
+        net::{HTTP_PORT, Net},
+    },
 };
 
 pub(super) const SESSION: &str = "photographer";
@@ -96,14 +99,20 @@ pub(super) async fn upload(client: &mut Client, image: &[u8]) -> String {
 
 /// The body of a successful answer, as far as it is text.
 pub(super) async fn exchange(client: &mut Client, request: &str, body: &[u8]) -> Option<String> {
-    let (hub, mut answer) = (client.next_hub(), Vec::new());
+    let hub = client.next_hub();
+    exchange_at(&client.net, &hub, request, body).await
+}
+
+/// Does the same at one hub.
+pub(super) async fn exchange_at(net: &Net, hub: &str, request: &str, body: &[u8]) -> Option<String> {
+    let mut answer = Vec::new();
     let head = format!(
         "{request} HTTP/1.1\r\nHost: {hub}\r\nConnection: close\r\nloop-session: {SESSION}\r\nContent-Type: image/jpeg\r\n\
          Content-Length: {}\r\n\r\n",
         body.len()
     );
     let asked = async {
-        let mut socket = client.net.dial(&format!("{hub}:{HTTP_PORT}")).await?;
+        let mut socket = net.dial(&format!("{hub}:{HTTP_PORT}")).await?;
         socket.write_all(&[head.as_bytes(), body].concat()).await?;
         socket.read_to_end(&mut answer).await?;
         io::Result::Ok(())

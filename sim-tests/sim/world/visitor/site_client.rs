@@ -45,8 +45,7 @@ impl World {
 
 impl Client {
     pub async fn site(&mut self, session: &str, request: Value) -> Value {
-        let body = request.to_string();
-        let rest = format!("loop-session: {session}\r\nContent-Length: {}\r\n\r\n{body}", body.len());
+        let rest = with_body(session, &request.to_string());
         serde_json::from_str(&self.until_served("POST /site", &rest).await.1).unwrap_or_default()
     }
 
@@ -82,10 +81,7 @@ impl Client {
 
     /// Calls `/api/v1` until a hub gives a final answer. `None`: that is a refusal.
     pub async fn call(&mut self, session: &str, (method, path): (&str, &str), body: &str) -> Option<Value> {
-        let (request, rest) = (
-            format!("{method} /api/v1/{path}"),
-            format!("loop-session: {session}\r\nContent-Length: {}\r\n\r\n{body}", body.len()),
-        );
+        let (request, rest) = (format!("{method} /api/v1/{path}"), with_body(session, body));
         loop {
             let hub = self.next_hub();
             match timeout(PATIENCE, exchange(&self.net, &hub, &request, &rest)).await {
@@ -104,6 +100,11 @@ impl Client {
             }
         }
     }
+}
+
+/// Returns the end of a request's head, and its body.
+pub(super) fn with_body(session: &str, body: &str) -> String {
+    format!("loop-session: {session}\r\nContent-Length: {}\r\n\r\n{body}", body.len())
 }
 
 /// The message says who has written it: its session's name, and the number.

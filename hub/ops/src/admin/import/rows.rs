@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use loop_atomjump::unreadable::ciphertext_in;
 use loop_atomjump::{ROW_BYTES_MAX, import::Renumbering};
 use loop_hub_fleet::integrity::Checker;
 use loop_proto::{
@@ -14,6 +15,7 @@ use prost::Message;
 use tonic::{Code, Status};
 
 use super::{
+    super::reminders::note_unreadable,
     super::{changes::fresh, checks::if_readable},
     erased::Erased,
     piece::{Import, LeftOut, both, owner_of},
@@ -116,6 +118,8 @@ impl Import<'_> {
         let messages = count(|row| matches!(row, Row::MessageStored(_)));
         let users = count(|row| matches!(row, Row::UserStored(_)));
         let forum_id = forum.map_or(0, ForumId::get);
+        let placeholders =
+            count(|row| matches!(row, Row::MessageStored(message) if ciphertext_in(message).is_some()));
         let mut rest = self.renumbered(erased, forum, rows)?;
         // Placeholders are longer than their ciphertexts, so a piece may need several records.
         let bytes_max = self.cx.log.read(|state| state.bounds().facts_bytes_max);
@@ -128,6 +132,9 @@ impl Import<'_> {
             } else {
                 self.propose(Body::StoreRows(store), forum).await?;
             }
+        }
+        if let Some(forum) = forum.filter(|_| placeholders > 0) {
+            note_unreadable(self.cx, forum).await?;
         }
         let totals = self.totals();
         (totals.messages, totals.users) = (totals.messages + messages, totals.users + users);

@@ -33,6 +33,14 @@ fn with(copies: Copies) -> Facts {
     Facts { copies: Some(copies), ..well() }
 }
 
+fn report(facts: &Facts) -> v1::HealthReport {
+    let mut found = problems(facts);
+    found.sort_by_key(v1::Problem::urgency);
+    let mut report = figures(facts);
+    report.set_problems(&found);
+    report
+}
+
 fn only(facts: &Facts) -> String {
     let mut problems = report(facts).problems;
     assert_eq!(problems.len(), 1, "{problems:?}");
@@ -86,10 +94,8 @@ fn a_hub_is_ready_only_if_it_would_serve_a_read_and_a_write_now() {
 }
 
 #[test]
-fn where_every_peer_is_paused_or_drained_it_is_told_that_no_forum_can_be_opened() {
+fn a_hub_whose_peers_are_all_paused_is_ready_only_if_it_has_forums() {
     let facts = Facts { takes_forums: false, ..well() };
-    let text = only(&facts);
-    assert!(text.contains("no peer takes one") && text.contains("`hubctl peer resume`"), "{text}");
     assert!(report(&facts).ready, "those that there are are served");
     let before_the_first = Facts { copies: Some(Copies::default()), ..facts };
     assert!(!report(&before_the_first).ready, "nothing can be written");
@@ -190,6 +196,7 @@ fn the_most_urgent_comes_first() {
         peers_connected: 0,
         copies: Some(Copies {
             gaps: Ailing::default(),
+            backlogged: Default::default(),
             forums: 13,
             with_one: 1,
             dead: ailing(2, &[1, 2], &[]),

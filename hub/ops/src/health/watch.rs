@@ -36,6 +36,8 @@ use super::{
 const TELL_EVERY: Duration = Duration::from_millis(200);
 /// How often the group is checked for problems to log.
 const LOG_EVERY: Duration = Duration::from_millis(400);
+/// A status that waits for the end of a stall looks so often.
+const STALL_LOOK_EVERY: Duration = Duration::from_millis(50);
 /// How often all forums are looked at.
 const WALK_EVERY: Duration = Duration::from_secs(1);
 /// The same when somebody has come or gone: many come and go at once when a hub falls.
@@ -88,6 +90,17 @@ impl Health {
         }
     }
 
+    /// Waits while there are urgent problems that have only just begun.
+    pub(crate) async fn wait_out_stall(&self) {
+        let is_troubled = problems::of_group(&self.facts()).is_some();
+        let Some(until) = self.stalls.lock().observe(is_troubled, Instant::now()) else { return };
+        while Instant::now() < until
+            && problems::problems(&self.facts()).iter().any(|problem| problem.is_urgent())
+        {
+            sleep(STALL_LOOK_EVERY).await;
+        }
+    }
+
     /// Warns of overload and of what is wrong between the hubs, since nobody may be asking for a report.
     async fn log_problems(&self) {
         // Whether the group committed at the last look that found a problem, and what was logged of that.
@@ -100,7 +113,9 @@ impl Health {
             self.share_own_problems(&mut sharing);
 
             let facts = self.facts();
-            let Some(problem) = problems::of_group(&facts).filter(|_| !facts.voters.is_empty()) else {
+            let problem = problems::of_group(&facts);
+            self.stalls.lock().observe(problem.is_some(), Instant::now());
+            let Some(problem) = problem.filter(|_| !facts.voters.is_empty()) else {
                 if std::mem::take(&mut has_warned) {
                     tracing::info!("the group commits, and all hubs replicate");
                 }
@@ -158,6 +173,9 @@ impl Health {
         let cursors = self.mesh.presence.cursors();
         let cursor = |peer: PeerId| cursors.get(&peer).copied();
         let (sizes, full) = (self.mesh.traffic.sizes(), self.full_peers());
+        let beside_hubs = self.mesh.presence.peers_beside_hubs();
+        let without_database =
+            self.mesh.presence.refused.without_database(|peer| cursors.contains_key(&peer));
         let seen: Vec<(ForumId, bool)> = self.log.read(|state| {
             let replicas = self.fleet.policy.replicas_in(state);
             let copies = Wanted::new(state, replicas);
@@ -171,7 +189,20 @@ impl Health {
                 if !forum.serving().any(|peer| anchors.contains(&peer)) {
                     census.volunteer_only_bytes = census.volunteer_only_bytes.saturating_add(bytes());
                 }
+                let is_elsewhere = |peer: &PeerId| !anchors.contains(peer) && !beside_hubs.contains(peer);
+                let has_copy = |peer: &PeerId| !without_database.contains(peer) && !state.is_removed(*peer);
+                if forum.serving().any(|peer| is_elsewhere(&peer) && has_copy(&peer)) {
+                    census.copies.elsewhere += 1;
+                } else if !state.is_confined(forum) {
+                    census.copies.only_with_hubs += 1;
+                }
                 census.unarchived.count_forum(state, forum, !live.is_empty());
+                if !live.is_empty() && !live.iter().any(is_elsewhere) && !state.archives_forum(forum) {
+                    census.unarchived.beside_hubs += 1;
+                }
+                if state.has_backlog(forum) {
+                    census.backlogged.add(forum.id);
+                }
                 if live.is_empty() {
                     census.unreachable_bytes = census.unreachable_bytes.saturating_add(bytes());
                 }
@@ -180,7 +211,9 @@ impl Health {
                         u64::from(is_out_of_room(state, forum, &self.mesh.presence, &self.fleet.policy));
                 }
                 let plugins = &self.fleet.plugin_peers;
-                if !plugins.is_empty() && !live.iter().any(|peer| plugins.contains(peer)) {
+                // Only the primary's plugins see a message.
+                let has_plugins = plugins.contains(&forum.primary) && live.contains(&forum.primary);
+                if !plugins.is_empty() && !has_plugins {
                     census.without_plugins.add(forum.id);
                 }
                 let wanted = copies.of(state, forum);
@@ -205,10 +238,15 @@ impl Health {
     async fn walk_files(&self) {
         loop {
             let connected = self.mesh.presence.cursors().into_keys().collect();
+            let beside_hubs = self.mesh.presence.peers_beside_hubs();
             let locations = self.mesh.presence.everyone();
             let state = self.log.read(HubState::holders_only);
             let (peers, published, images) = self.log.read(|state| {
-                (Holders::new(state, connected), state.manifest().clone(), state.uploads().clone())
+                (
+                    Holders::new(state, connected, &beside_hubs),
+                    state.manifest().clone(),
+                    state.uploads().clone(),
+                )
             });
             let (mut census, mut busy, mut began_at) =
                 (FileCensus::default(), Duration::ZERO, Instant::now());
