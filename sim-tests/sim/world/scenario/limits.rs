@@ -1,6 +1,6 @@
 //! Small disk limits that shrink while people write and share images.
 
-use std::{collections::BTreeSet, fs, path::PathBuf, sync::atomic::Ordering};
+use std::{collections::BTreeSet, fs, path::PathBuf, sync::atomic::Ordering, time::Duration};
 
 use rand::seq::IndexedRandom;
 
@@ -13,6 +13,8 @@ const HUBS: usize = 3;
 const IMAGES: u64 = 64;
 /// Of the anchors and of one volunteer, one after the other.
 const LIMITS: [u64; 3] = [640 << 10, 480 << 10, 360 << 10];
+/// Between continents, a leader moves about one file a second. Each image has two files, and each may be evicted and then copied again.
+const AT_REST_WITHIN: Duration = Duration::from_secs(IMAGES * 2 * 2);
 
 pub(super) fn shape(_seed: u64) -> Shape {
     Shape { hubs: HUBS, peers: HUBS + 5, forums: 3, visitors: 3, pace: Pace::FINE }
@@ -56,7 +58,8 @@ pub(super) fn shrinking(world: &mut World) -> Result<(), Failure> {
             (0..world.peers.len()).map(|peer| files(world, peer)).collect::<Vec<_>>(),
         )
     };
-    for _ in 0..8 {
+    let deadline = world.elapsed() + AT_REST_WITHIN;
+    while world.elapsed() < deadline {
         let before = placement(world);
         world.run_for(secs(12))?;
         if placement(world) == before {
