@@ -140,7 +140,8 @@ async fn a_hub_repairs_its_snapshot_and_raises_no_alarm_for_a_short_stall() -> R
     assert_exit(&hub, "duties", 0, "hub-files on h1:").await?;
 
     // A snapshot that cannot be written must not end the hub, whose memory has the only good state.
-    let (folder, aside) = (hub.data_dir().join("snapshots"), hub.data_dir().join("aside"));
+    let folder = hub.data_dir().join("snapshots");
+    let aside = hub.data_dir().join("aside");
     fs::rename(&folder, &aside)?;
     assert_exit(&hub, "check", 1, "its folder takes no new file").await?;
     assert_exit(&hub, "status", 5, "Do not stop the hub").await?;

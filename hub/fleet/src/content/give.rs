@@ -216,7 +216,8 @@ impl Content {
     fn candidates_in(&self, state: &HubState, path: &str, size: u64) -> Vec<Candidate> {
         let image_bytes = if is_picture(path) { size } else { 0 };
         let candidate = |peer: &Peer| {
-            let (owner, by_token) = (peer.owner.clone(), peer.by_token.is_some());
+            let owner = peer.owner.clone();
+            let by_token = peer.by_token.is_some();
             Candidate { peer: peer.id, owner, by_token, is_anchor: peer.is_anchor() }
         };
         let is_restricted = needs_trusted_peer(state, path);

@@ -118,7 +118,8 @@ fn has_only_anchor(state: &HubState) -> bool {
 
 /// Whether the machine would take one more request, of whichever forum.
 fn has_room(state: &HubState) -> bool {
-    let (counts, bounds) = (state.counts(), state.bounds());
+    let counts = state.counts();
+    let bounds = state.bounds();
     let budgets = |one: u64| one.saturating_mul(LOG_BUDGETS_FOR_WORK);
     (counts.open_tasks as u64) < bounds.open_tasks_max
         && counts.open_tasks_bytes < bounds.open_tasks_bytes_max

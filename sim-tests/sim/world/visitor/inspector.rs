@@ -90,7 +90,8 @@ impl World {
     pub fn add_inspector(&mut self) -> Arc<Mutex<Clipboard>> {
         let clipboard =
             Arc::new(Mutex::new(Clipboard { errand: Some(Errand::Confine(false)), ..Clipboard::default() }));
-        let (client, shared) = (self.site_client(375), Arc::clone(&clipboard));
+        let client = self.site_client(375);
+        let shared = Arc::clone(&clipboard);
         self.sim.client("inspector", async move {
             let mut inspector = Inspector::move_in(client).await?;
             for number in 0.. {

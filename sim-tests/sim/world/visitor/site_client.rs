@@ -81,7 +81,8 @@ impl Client {
 
     /// Calls `/api/v1` until a hub gives a final answer. `None`: that is a refusal.
     pub async fn call(&mut self, session: &str, (method, path): (&str, &str), body: &str) -> Option<Value> {
-        let (request, rest) = (format!("{method} /api/v1/{path}"), with_body(session, body));
+        let request = format!("{method} /api/v1/{path}");
+        let rest = with_body(session, body);
         loop {
             let hub = self.next_hub();
             match timeout(PATIENCE, exchange(&self.net, &hub, &request, &rest)).await {
