@@ -148,12 +148,14 @@ build-sim:
 	@scripts/install-tools.sh build
 	@cargo build-programs --bin sim
 
-screenshot: ## Take the pictures of the tour, the dashboard, the chat and the inbox, in docs/images
+screenshot: ## Take the pictures of the tour, the dashboard, the chat and the owners' page, in docs/images
 	@scripts/install-tools.sh screenshot
 	@cargo build-tests
 	@node sim-tests/e2e/browser/screenshot.mjs $(TARGET)/debug docs/images
 	@SCREENSHOTS=$(abspath $(TARGET))/screenshots scripts/nextest --workspace -E 'binary(=e2e) & test(/^browser::two_staff/)'
 	@cp $(TARGET)/screenshots/inbox-1280.png docs/images/inbox.png
+	@SCREENSHOTS=$(TARGET)/screenshots node sim-tests/e2e/browser/brand.mjs $(TARGET)/debug
+	@cp $(TARGET)/screenshots/appearance-1280-light.png docs/images/appearance.png
 
 ### More tests and simulations
 

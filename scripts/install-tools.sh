@@ -136,6 +136,8 @@ elif [ "$wanted" != api ] && [ "$wanted" != build ] && [ "$wanted" != dist ] && 
     # The commands and proxy recipes of the guides.
     need curl curl
     need caddy caddy
+    need tinyproxy tinyproxy-bin
+    need openssl openssl
     if [ ! -x /usr/sbin/nginx ]; then need nginx nginx; fi
     if [ ! -x /usr/sbin/apache2 ]; then need apache2 apache2-bin; fi
 fi
@@ -219,7 +221,7 @@ npm_packages sim-tests/e2e/realtime "Socket.IO clients of all generations"
 if [ "$wanted" = short ]; then exit 0; fi
 
 if ! cargo clippy --version >/dev/null 2>&1 || ! cargo fmt --version >/dev/null 2>&1; then rustup component add clippy rustfmt; fi
-if [ "$wanted" = verify ]; then cargo_tool cargo-deny '^0.20'; fi
+if [ "$wanted" = verify ]; then CARGO_PROFILE_RELEASE_OPT_LEVEL=0 CARGO_PROFILE_RELEASE_LTO=false cargo_tool cargo-deny '^0.20'; fi
 
 npm_packages scripts/linters "ESLint, TypeScript and a generator of clients"
 python_packages "gRPC and Socket.IO for Python, buf, ruff and mypy" long \

@@ -91,6 +91,15 @@ export function cpuUs(...pids) {
 }
 
 /**
+ * Returns the bytes that these processes have written to disks.
+ * @param {number[]} pids
+ */
+export function writtenBytes(...pids) {
+  const bytesOf = (/** @type {number} */ pid) => Number(/^write_bytes: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, 'utf8'))?.[1]);
+  return pids.reduce((sum, pid) => sum + bytesOf(pid), 0);
+}
+
+/**
  * Returns a process's resident memory or its peak. A process that has just ended has none.
  * @param {number} pid
  * @param {'VmRSS' | 'VmHWM'} field

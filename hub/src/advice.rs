@@ -6,7 +6,11 @@ use std::io;
 use loop_hub_consensus::membership::OtherHub;
 use loop_hub_recovery::advice::{cause, is_alone, remedy};
 use loop_net::paths::{self, Need};
-use loop_raft_store::log_store::{LogError, REPLACE};
+use loop_raft_store::{
+    log_store::{LogError, REPLACE},
+    raft_types::HubRaft,
+};
+use openraft::errors::Fatal;
 
 use crate::{
     config::{HubConfig, LogEngineKind},
@@ -31,10 +35,16 @@ pub fn fit(config: &HubConfig, error: HubError) -> HubError {
             };
             HubError::Data { dir, error: advice.map_or(error, io::Error::other) }
         }
-        // Raft keeps only the text of its storage's error.
-        HubError::Fatal(text) => HubError::Fatal(advised(config, &text, has_sled).unwrap_or(text)),
         error => error,
     }
+}
+
+/// Returns the error with which a hub ends after Raft has stopped. Only a failure of Raft's storage can be damage.
+pub fn after_stop(config: &HubConfig, fatal: &Fatal<HubRaft>) -> HubError {
+    // Raft keeps only the text of its storage's error, and sled reports some damage as a failure of the disk.
+    let may_be_damage = config.log_engine == LogEngineKind::Sled && matches!(fatal, Fatal::StorageError(_));
+    let text = fatal.to_string();
+    HubError::Fatal(advised(config, &text, may_be_damage).unwrap_or(text))
 }
 
 /// Returns the text with other advice, or `None` if its own advice holds.
@@ -54,5 +64,29 @@ fn advised(config: &HubConfig, text: &str, may_be_damage: bool) -> Option<String
         is_alone.then(|| format!("{}. To repair that, {remedy}", cause(text)))
     } else {
         may_be_damage.then(|| format!("{text}. If that is not the cause, a file is damaged: {remedy}"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use openraft::{StorageError, errors::ErrorSource};
+
+    use super::*;
+    use crate::config::Options;
+
+    #[test]
+    fn only_a_failure_of_the_storage_is_said_to_be_possible_damage() {
+        let folder = tempfile::tempdir().unwrap();
+        let options = Options {
+            standalone: Some(true),
+            join_token: Some("a-token-that-is-long-enough".parse().unwrap()),
+            data_dir: Some(folder.path().into()),
+            ..Options::default()
+        };
+        let config = HubConfig::try_from(options).unwrap();
+        let mentions_damage = |fatal| after_stop(&config, &fatal).to_string().contains("a file is damaged");
+
+        assert!(mentions_damage(StorageError::read_logs(ErrorSource::from_string("sled has failed")).into()));
+        assert!(!mentions_damage(Fatal::Panicked));
     }
 }

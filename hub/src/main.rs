@@ -1,12 +1,13 @@
 //! The hub's program: reads the configuration, sets up logs and signals, runs the hub.
 
 mod group_file;
+mod secret_store;
 mod started_file;
 
 use std::{
     fs::DirBuilder,
     io::{self, Write},
-    os::unix::fs::DirBuilderExt,
+    os::unix::{fs::DirBuilderExt, process::CommandExt},
     path::{Path, PathBuf},
     process::ExitCode,
     time::Duration,
@@ -16,7 +17,7 @@ use anyhow::Context;
 use clap::{CommandFactory, Parser, Subcommand, ValueEnum};
 use loop_hub::{
     SECONDS,
-    config::{Connections, HubConfig, MemoryBudget, Options, data_dir},
+    config::{AllOptions, Connections, HubConfig, MemoryBudget, Options, data_dir},
     doctor,
     environment::Environment,
     helper, recovery, run,
@@ -25,10 +26,12 @@ use loop_net::{
     doctor::Report,
     io::Io,
     log_filter,
+    outgoing_proxy::OutgoingProxy,
     paths::{self, Need},
     settings,
     signals::{StopSignals, ignore_reload_signals},
     systemd,
+    tls::HubTls,
 };
 use metrics_exporter_prometheus::PrometheusBuilder;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
@@ -66,7 +69,7 @@ struct Cli {
     #[arg(long, value_name = "FILE", env = "LOOP_HUB_STARTED_FILE")]
     started_file: Option<PathBuf>,
     #[command(flatten)]
-    options: Options,
+    options: AllOptions,
     /// `config.json` of node-multi-server-chat. This hub then replaces the server that --id names, and serves
     /// direct messages only
     #[arg(long, value_name = "FILE", requires = "id", help_heading = CLASSIC)]
@@ -172,6 +175,7 @@ fn try_main() -> anyhow::Result<ExitCode> {
     }
     let classic = classic_config.as_deref().zip(id.as_deref());
     let is_dry_run = print_config || check || command.is_some();
+    let flags = options.clone();
     let config = read(options, file.as_deref(), classic, is_dry_run, started_file.as_deref());
     if let Some(Command::Doctor { json }) = command {
         let report = match &config {
@@ -183,7 +187,7 @@ fn try_main() -> anyhow::Result<ExitCode> {
     }
     let config = config?;
     if print_config {
-        print!("{}", config.to_options().to_toml().context("cannot print the configuration")?);
+        print!("{}", config.to_all_options().to_toml().context("cannot print the configuration")?);
         return Ok(ExitCode::SUCCESS);
     }
     if check {
@@ -213,17 +217,47 @@ fn try_main() -> anyhow::Result<ExitCode> {
     let metrics = metrics.context("cannot set up metrics")?;
     loop_hub_edge::prepare_assets(config.assist.is_some());
     let runtime = runtime(config.threads).context("cannot start the threads")?;
-    let env = with_tls(Environment::new(Io::system()).with_helper(OWN_PROGRAM), &config)?;
-    let env = env.with_memory_meter(MemoryBudget::meter());
+    let env =
+        with_tls(Environment::new(with_outgoing_proxy(Io::system())).with_helper(OWN_PROGRAM), &config)?;
+    let mut env = env.with_memory_meter(MemoryBudget::meter());
+    let stop = CancellationToken::new();
+    let restart = CancellationToken::new();
+    if let Some(key) = env.tls().map(HubTls::key) {
+        let given = flags.or(file.as_deref().map(AllOptions::from_file).transpose()?.unwrap_or_default());
+        env = env.with_secrets(secret_store::open(&config, &given, key, restart.clone()));
+    }
     runtime.block_on(async {
-        let shutdown = CancellationToken::new();
+        let shutdown = stop.child_token();
+        tokio::spawn(stop_for_restart(restart.clone(), shutdown.clone()));
         let signals = StopSignals::listen().context("cannot listen to signals")?;
-        tokio::spawn(stop_on_signal(signals, shutdown.clone()));
-        tokio::spawn(systemd::tell());
+        tokio::spawn(stop_on_signal(signals, stop.clone()));
+        let listening = env.listening();
+        tokio::spawn(async move {
+            listening.notified().await;
+            systemd::tell().await;
+        });
         run::run(config, env, metrics, shutdown).await.map_err(anyhow::Error::from)
     })?;
     tracing::info!("stopped");
+    if restart.is_cancelled() && !stop.is_cancelled() {
+        drop(runtime);
+        return Err(start_again()).context("cannot restart with the new secrets: start this hub again");
+    }
     Ok(ExitCode::SUCCESS)
+}
+
+async fn stop_for_restart(restart: CancellationToken, shutdown: CancellationToken) {
+    restart.cancelled().await;
+    shutdown.cancel();
+}
+
+/// Replaces this process by a new hub with the same arguments. It keeps its process id, so it needs no service manager.
+fn start_again() -> io::Error {
+    // A process is named after its file, and people find a hub by that name.
+    let program =
+        std::env::current_exe().ok().filter(|path| path.exists()).unwrap_or_else(|| OWN_PROGRAM.into());
+    let mut arguments = std::env::args_os();
+    std::process::Command::new(program).arg0(arguments.next().unwrap_or_default()).args(arguments).exec()
 }
 
 /// Fails if anything but damage keeps this process from the hub's data.
@@ -244,12 +278,12 @@ fn log_doubts(dir: &Path) {
 }
 
 fn recover(
-    mut options: Options,
+    mut options: AllOptions,
     file: Option<&Path>,
     request: &recovery::Request,
 ) -> anyhow::Result<ExitCode> {
     if let Some(path) = file {
-        options = options.or(Options::from_file(path)?);
+        options = options.or(AllOptions::from_file(path)?);
     }
     let dir = data_dir(&options);
     check_folder(&dir)?;
@@ -296,18 +330,18 @@ fn greet_as_original(config: &HubConfig, file: &Path, id: &str) {
 
 /// The configuration of `options` and, where they say nothing, of the file, and then of a server of the original's configuration.
 fn read(
-    mut options: Options,
+    mut options: AllOptions,
     file: Option<&Path>,
     classic: Option<(&Path, &str)>,
     is_dry_run: bool,
     started_file: Option<&Path>,
 ) -> anyhow::Result<HubConfig> {
     if let Some(path) = file {
-        options = options.or(Options::from_file(path)?);
+        options = options.or(AllOptions::from_file(path)?);
     }
     if let Some((path, id)) = classic {
         let join_token = format!("{:032x}", u128::from_be_bytes(Io::system().random_id()));
-        options = options.or(Options::from_classic(path, id, join_token)?);
+        options = options.or(Options::from_classic(path, id, join_token)?.into());
     }
     let dir = data_dir(&options);
     if let Some(file) = started_file {
@@ -316,6 +350,16 @@ fn read(
     if !is_dry_run {
         check_folder(&dir)?;
         recovery::check_finished(&dir)?;
+    }
+    // Released hubs ignore this variable, and start without a sender's address.
+    if settings::process_variable("LOOP_HUB_SMTP_URL_FILE".as_ref()).is_some()
+        && options.mail_from.is_none()
+        && !group_file::has_mail_sender(&options)
+        && options.smtp_url.take().is_some()
+    {
+        eprintln!(
+            "loop-hub: warning: LOOP_HUB_SMTP_URL_FILE is ignored, and no mail is sent, until you give --mail-from too"
+        );
     }
     let stored = group_file::load(&options, is_dry_run);
     // A dry run needs no usable folder. But if it fails, the folder may be the cause.
@@ -333,7 +377,8 @@ fn read(
             "loop-hub: --memory-mib {asked} is more than the {available_mib} MiB that this process can have, so it is {available_mib}"
         );
     }
-    let mib = options.memory_mib.map_or(available_mib, |asked| asked.min(available_mib));
+    let asked_mib = options.memory_mib;
+    let mib = asked_mib.map_or(available_mib, |asked| asked.min(available_mib));
     let memory = options.memory_mib.insert(mib).saturating_mul(1 << 20);
     let browsers = options.connections_max.unwrap_or_else(|| Connections::browsers_for(memory));
     let connections = Connections::within(raise_open_files(), Some(browsers))?;
@@ -346,7 +391,23 @@ fn read(
             connections.browsers
         );
     }
-    Ok(HubConfig { connections, is_self_contained, ..HubConfig::try_from(options)? })
+    let config = HubConfig::from_all_options(options)?;
+    Ok(HubConfig { connections, is_self_contained, memory: config.memory.growing_to(asked_mib), ..config })
+}
+
+/// Adds the proxy that `HTTPS_PROXY` names. A hub with a proxy that it cannot use starts all the same, as released ones do.
+fn with_outgoing_proxy(io: Io) -> Io {
+    match OutgoingProxy::from_variables(&settings::process_variable) {
+        Ok(Some(proxy)) => {
+            tracing::info!(%proxy, "webhooks, push and ACME try the proxy of HTTPS_PROXY first");
+            io.with_outgoing_proxy(proxy)
+        }
+        Ok(None) => io,
+        Err(why) => {
+            tracing::warn!("{why}");
+            io
+        }
+    }
 }
 
 /// What keeps a hub of this configuration from working.

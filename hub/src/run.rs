@@ -4,6 +4,7 @@
 
 mod anchor;
 mod anchor_repair;
+mod backup_download;
 mod beside;
 mod device_papers;
 mod following;
@@ -58,7 +59,7 @@ use self::{
 use crate::{
     advice,
     api::{HubGateway, MetricsEndpoint, RealtimeAdmission, RealtimeDoor},
-    config::{HttpsConfig, HubConfig},
+    config::{HttpsConfig, HubConfig, Serve},
     environment::Environment,
     telemetry,
 };
@@ -92,10 +93,17 @@ async fn live(
 ) -> Result<(), HubError> {
     telemetry::describe();
     let ports = Ports::bind(&env, &config).await?;
+    env.listening().notify_one();
     let hub_down = CancellationToken::new();
     let https = ports.https.clone();
     let hub = parts::open(Arc::new(config), env, https.clone(), hub_down.clone()).await?;
-    hub.membership().recall().await.map_err(|fatal| HubError::Fatal(fatal.to_string()))?;
+    if let Some(secrets) = hub.env.secrets() {
+        hub.mesh.group.secrets.get_or_init(|| secrets);
+    }
+    hub.membership().recall().await.map_err(|error| match error.downcast_ref() {
+        Some(fatal) => advice::after_stop(&hub.config, fatal),
+        None => HubError::Fatal(error.to_string()),
+    })?;
     hub.mesh.realtime.count_refusals_in(hub.log.refusals().clone());
     hub.mesh.realtime.admit_by(Arc::new(hub.realtime_admission()));
     // The gateway holds these weakly, so they last as long as this hub lives.
@@ -112,13 +120,16 @@ async fn live(
         Ok(()) => {
             let HubConfig { hub_id, http_listen, grpc_listen, .. } = &*hub.config;
             tracing::info!(hub = %hub_id, http = %http_listen, grpc = %grpc_listen, "serving");
-            tracing::info!("Socket.IO is {}", welcome::socket_io(&hub.mesh.realtime));
+            // The choice of `--serve` may not be made yet.
+            if hub.config.serve_choice() != Some(Serve::OwnSites) {
+                tracing::info!("Socket.IO is {}", welcome::socket_io(&hub.mesh.realtime));
+            }
             tokio::select! {
                 () = shutdown.cancelled() => {
                     check_files_before_stop(&hub).await;
                     Ok(())
                 }
-                fatal = watch_raft(&hub.raft) => Err(fatal),
+                fatal = watch_raft(&hub.raft) => Err(advice::after_stop(&hub.config, &fatal)),
                 why = hub.mesh.group.greetings().refused() => {
                     Err(HubError::data(&hub.config.data_dir, std::io::Error::other(why)))
                 }
@@ -215,6 +226,11 @@ impl Parts {
             spawn(self.scrubber.clone().run(self.config.hub_id.get(), self.raft.clone(), self.log.clone())),
             spawn(self.scrubber.clone().check_files(self.raft.clone(), self.log.clone())),
             spawn(self.link_keeper().run()),
+            spawn(loop_hub_consensus::rotation::finish(
+                self.mesh.group.clone(),
+                self.log.clone(),
+                self.raft.clone(),
+            )),
             spawn(tell_traffic(self.mesh.clone(), down.clone())),
             spawn(sizes::watch(self.env.clone(), self.log.clone(), self.held())),
             spawn(self.windows.cache.clone().tidy()),
@@ -229,6 +245,9 @@ impl Parts {
             spawn(self.mesh.realtime.clone().take_care(self.shutdown.clone())),
         ];
         duties.extend(memory::start(self));
+        let choice = self.config.serve_choice();
+        duties
+            .extend(choice.map(|serve| spawn(admin::choose_at_start(self.admin(), serve == Serve::Anybody))));
         for at in 0..self.config.realtime.servers.len() {
             let io = self.env.plain().clone();
             let dial = move |addr: SocketAddr| {
@@ -257,7 +276,8 @@ impl Parts {
 
     fn archived_settings(&self) -> v1::ArchiveSettings {
         let shared_options = self.config.shared_options.expose().to_owned();
-        let all_options = self.config.to_options().to_toml().unwrap_or_else(|error| format!("# {error}\n"));
+        let all_options =
+            self.config.to_all_options().to_toml().unwrap_or_else(|error| format!("# {error}\n"));
         v1::ArchiveSettings { shared_options, all_options, ..Default::default() }
     }
 
@@ -313,6 +333,7 @@ impl Parts {
             self.env.clone(),
             self.log.clone(),
             self.health.clone(),
+            self.mesh.presence.direct_reads.clone(),
             self.shutdown.clone(),
         );
         let port = self.port(Box::new(pipes), anchor::CONNECTIONS_MAX);
@@ -351,19 +372,21 @@ impl Parts {
         gateway: Arc<HubGateway>,
         prometheus: PrometheusHandle,
     ) -> Serving {
+        let backups = backup_download::maker(self, acceptor.local_addr().unwrap_or(self.config.ops_listen));
         let mut port = self.port(acceptor, self.config.connections.operators);
         port.config.lasting_max = lasting_max(port.config.connections_max);
         port.config.trusted_proxies = self.config.trusted_proxies.clone();
         let (env, token) = (Arc::new(self.env.io.clone()), self.config.admin_token.clone());
         let forums = ForumRpc::new(gateway.clone(), env.clone(), &port.config, port.down.clone());
         let (desk, proxies) = (admin::desk(self.admin()), self.config.trusted_proxies.clone());
-        let dashboard = Dashboard::new(desk, env.clone(), proxies, token, port.down.clone());
+        let dashboard =
+            Dashboard::new(desk, env.clone(), proxies, token, port.down.clone()).with_backups(backups);
         // A simulated hub has no threads, and nobody opens its dashboard.
         if matches!(self.env.sink(), Sink::Thread) {
             spawn(dashboard.record(prometheus.clone()));
         }
         let operators = Operators { probes: Probes { gateway, prometheus }, dashboard, env };
-        let routes = admin::mount(Services::default(), self.admin());
+        let routes = admin::mount(self.health.clone().routes(self.shutdown.clone()), self.admin());
         let guard = self.guard.clone();
         let routes = mount_for_operators(routes, Some(forums), Arc::new(move |call| Ok(guard.check(call)?)));
         serving(port.serve_operators(operators, routes))

@@ -155,6 +155,7 @@ const METRICS: &[(Kind, &str, &str)] = &[
         "loop_content_asked_total",
         "Times a peer was asked for a published file, for clients of this hub.",
     ),
+    (Counter, "loop_rows_direct_total", "Pages that this hub has read from its own anchor by a direct call."),
     (Counter, "loop_rows_hedged_total", "Times a second peer was asked because the first one was slow."),
     (
         Counter,

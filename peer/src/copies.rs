@@ -16,10 +16,10 @@ use loop_atomjump::encryption::MessageKey;
 use loop_net::paths;
 use loop_peer::{
     backend::{
-        Backend, InstallError, Progress, Scope,
+        Backend, Progress, Scope,
         embedded::{
-            EmbeddedBackend, EmbeddedConfig, ForHubs, ImportFailure, ImportOptions, ImportOutcome, Imported,
-            LeftOut, People, WatchImport, decrypt_checkpoint_file,
+            EmbeddedBackend, EmbeddedConfig, ForHubs, ImportOptions, ImportOutcome, Imported, LeftOut,
+            People, WatchImport, decrypt_checkpoint_file,
         },
     },
     message_keys,
@@ -209,7 +209,7 @@ pub fn import(dir: &Path, what: Import) -> anyhow::Result<(String, bool)> {
     let watched = Watched(bar(1, "reading"));
     let taken = backend.import_with(&from, &options, &watched);
     watched.0.finish_and_clear();
-    let taken = taken.map_err(explain)?;
+    let taken = taken.map_err(|failure| anyhow!(failure.describe()))?;
     backend.close();
     // The backup of a group without forums. Its people come with `export --people`.
     let has_only_people = taken.files == 0 && from.join(PEOPLE).exists();
@@ -233,19 +233,6 @@ pub fn import(dir: &Path, what: Import) -> anyhow::Result<(String, bool)> {
     let is_readable = !taken.left_out.iter().any(|(_, left)| left.is_unreadable());
     let printed = if json { imported_json(&taken) } else { imported_text(&taken.forums, &left_out) };
     Ok((printed, is_readable))
-}
-
-fn explain(failure: ImportFailure) -> anyhow::Error {
-    let file = failure.file.display();
-    let what = match failure.error {
-        InstallError::Refused { line: 0, reason } => format!("{file}: {reason}"),
-        InstallError::Refused { line, reason } => format!("{file}, line {line}: {reason}"),
-        error => error.to_string(),
-    };
-    match failure.forums_done {
-        0 => anyhow!("{what}. Nothing was changed"),
-        done => anyhow!("{what}. {done} forums are done; once that is mended run this again, which is safe"),
-    }
 }
 
 /// Shows on a bar how far an import is.
@@ -279,15 +266,8 @@ fn imported_text(forums: &[Imported], left_out: &str) -> String {
 
 /// A line for who reads it. `file`: the one that it is in, if it comes from one.
 fn left_out(file: Option<&Path>, left: &LeftOut) -> String {
-    let LeftOut { forum, table, rows, line, reason } = left;
-    let what = match (forum, table) {
-        (Some(forum), _) => format!("{forum} with {rows} messages"),
-        (None, Some(table)) => format!("{rows} rows of {table}"),
-        (None, None) => format!("{rows} statements for other tables"),
-    };
     let of = file.map(|file| format!(" of {}", file.display())).unwrap_or_default();
-    let from = line.map(|line| format!(", the first in line {line}")).unwrap_or_default();
-    format!("left out{of}: {what}{from}: {reason}\n")
+    format!("left out{of}: {}\n", left.describe())
 }
 
 fn imported_json(taken: &ImportOutcome) -> String {

@@ -31,6 +31,11 @@ impl HubsKey {
         }
     }
 
+    /// Returns whether the peer in `dir` has known its hubs by another key so far.
+    pub(crate) fn is_news(self, dir: &Path) -> bool {
+        Self::load(dir).is_some_and(|kept| kept.now != self.now)
+    }
+
     fn load(dir: &Path) -> Option<Self> {
         let text = private_file::read(&dir.join(FILE)).ok()??;
         let (given, now) = text.trim().split_once(' ')?;

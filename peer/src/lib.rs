@@ -33,5 +33,7 @@ pub mod signing_key;
 pub use doctor::examine;
 pub use error::PeerError;
 pub use run::run;
+#[doc(hidden)]
+pub use serve::serve_anchor;
 pub use serve::{serve, serve_until_damaged};
 pub use session::set_archive_aside;

@@ -28,19 +28,20 @@ pub fn of_folder(dir: &Path) -> io::Result<Vec<MessageKey>> {
     }
 }
 
-/// A key's line in the file.
+/// A key's line in the file, followed by those of its former keys.
 pub fn line(key: &MessageKey) -> String {
-    HEXLOWER_PERMISSIVE.encode(key.as_bytes()) + "\n"
+    key.all().iter().map(|key| HEXLOWER_PERMISSIVE.encode(key.as_bytes()) + "\n").collect()
 }
 
 /// Makes `key` the first one in a folder. The others stay, because some peer's rows may need them.
 pub fn remember(dir: &Path, key: &MessageKey) -> io::Result<()> {
     let mut keys = of_folder(dir)?;
-    if keys.first() == Some(key) {
+    let newer = key.all();
+    if keys.starts_with(&newer) {
         return Ok(());
     }
-    keys.retain(|other| other != key);
-    keys.insert(0, key.clone());
+    keys.retain(|other| !newer.contains(other));
+    keys.splice(..0, newer);
     private_file::replace(&dir.join(FILE), keys.iter().map(line).collect::<String>().as_bytes())
 }
 

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use anyhow::Context;
 use futures::future::LocalBoxFuture;
+use loop_net::direct_reads::DirectReads;
 use tokio_util::sync::CancellationToken;
 
 use crate::{
@@ -79,6 +80,16 @@ pub fn serve_until_damaged<'a>(
     Box::pin(live(config.clone().into(), io, shutdown))
 }
 
+/// Like [`serve_until_damaged`], for the peer in a hub's own process.
+pub fn serve_anchor(
+    config: Config,
+    io: Io,
+    direct_reads: DirectReads,
+    shutdown: &CancellationToken,
+) -> LocalBoxFuture<'_, anyhow::Result<Option<String>>> {
+    Box::pin(live(Settings { direct_reads: Some(direct_reads), ..config.into() }, io, shutdown))
+}
+
 /// One life. `Some`: its database is damaged, and how.
 async fn live(settings: Settings, io: Io, shutdown: &CancellationToken) -> anyhow::Result<Option<String>> {
     let config = &settings.config;
@@ -88,6 +99,9 @@ async fn live(settings: Settings, io: Io, shutdown: &CancellationToken) -> anyho
         Err(BackendError::Damaged(damage)) => return Ok(Some(damage)),
         Err(error) => return Err(error.into()),
     };
+    if settings.direct_reads.is_some() {
+        backend.allow_gathering();
+    }
     let ended = match config.php() {
         None => {
             if let Some(url) = config.mysql_url.clone()

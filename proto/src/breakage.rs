@@ -235,6 +235,10 @@ breakages! {
     PrivateTaskOpened = "private-task-opened",
     /// After a confinement has ended, volunteers get the forum before its private messages are encrypted.
     PlainCopyReleased = "plain-copy-released",
+    /// A rotation leaves the key of private messages as it is.
+    RotationKeepsKey = "rotation-keeps-key",
+    /// A rotation forgets the former keys of private messages.
+    FormerKeyDropped = "former-key-dropped",
     /// Status asks where a new forum could go without regard to confinement.
     StatusIgnoresConfinement = "status-ignores-confinement",
     /// Status asks the peers whether they would take something, and not the log.

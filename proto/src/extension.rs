@@ -11,6 +11,12 @@ const PREFIX: [u8; 16] = [0; 16];
 
 /// The feature level that [`Command::Remind`] needs.
 pub const REMINDERS_LEVEL: u32 = 31;
+/// The feature level that the commands of `moves.proto` and `secrets.proto`, and the extras of sites, need.
+pub const MOVES_LEVEL: u32 = 32;
+/// One command restores the details of at most so many forums, and of as many accounts.
+pub const DETAILS_MAX: usize = 500;
+/// One command adopts at most so many images, and names at most so many messages for each.
+pub const ADOPTED_MAX: usize = 64;
 
 /// Returns whether this command only carries another one.
 pub const fn is_carrier(change: &v1::ChangeSites) -> bool {
@@ -21,7 +27,20 @@ impl Command {
     /// Packs this command for the log.
     pub fn into_body(self) -> Body {
         // `level::needed` is a `const fn`, which cannot decode the scope. So the command that carries this one states the level.
-        let expected_version = if matches!(self, Self::Remind(_)) { REMINDERS_LEVEL.into() } else { 0 };
+        let expected_version = match self {
+            Self::Remind(_) => REMINDERS_LEVEL.into(),
+            Self::RestoreDetails(_)
+            | Self::AdoptImages(_)
+            | Self::AllowPluginTexts(_)
+            | Self::OpenByChoice(_)
+            | Self::RotateSecrets(_)
+            | Self::AddFormerKeys(_)
+            | Self::EndLogin(_)
+            | Self::BeginRotation(_)
+            | Self::ChangeSiteWithExtras(_)
+            | Self::Disclose(_) => MOVES_LEVEL.into(),
+            _ => 0,
+        };
         let mut scope = PREFIX.to_vec();
         self.encode(&mut scope);
         Body::ChangeSites(v1::ChangeSites { scope: scope.into(), expected_version, ..Default::default() })

@@ -30,6 +30,7 @@ pub mod plugins;
 pub mod problems;
 pub mod rate_limit;
 pub mod refusal;
+mod rotation;
 pub mod session;
 pub mod shown;
 pub mod sites;

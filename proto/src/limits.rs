@@ -19,3 +19,7 @@ pub const OPEN_TASKS_BYTES_MAX: usize = 256 << 20;
 
 /// Bytes of a copy in one message, on its way from peer to peer.
 pub const CHUNK_BYTES_MAX: usize = 256 << 10;
+
+/// A busy anchor waits until it has about so many records, and writes them in one transaction. Its cursor on disk lags by as many.
+#[doc(hidden)]
+pub const ANCHOR_LAG_RECORDS: u64 = 4096;

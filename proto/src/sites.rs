@@ -6,6 +6,18 @@ use crate::{ids::ForumKey, v1};
 
 const ALPHABET: &[u8; 32] = b"0123456789abcdefghijklmnopqrstuv";
 
+/// The chat on a server's front page has this name. No visitor becomes its owner by writing first.
+#[doc(hidden)]
+pub const FRONT_PAGE_FORUM: &str = "front-page-of-this-server";
+
+/// The themes of a site's chat. The first is that of a site whose owner has chosen none.
+#[doc(hidden)]
+pub const THEMES: [&str; 4] = ["auto", "page", "light", "dark"];
+
+/// The corners in which a site's button can be. The first is that of a site whose owner has chosen none.
+#[doc(hidden)]
+pub const POSITIONS: [&str; 4] = ["bottom-right", "bottom-left", "top-right", "top-left"];
+
 /// What bans and settings apply to: a site, or one forum outside sites. Does not print, because a site's id begins its forums' names.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Scope(pub [u8; 16]);
@@ -102,7 +114,7 @@ pub enum Denial {
     #[error("this needs a moderator's approval, which only new public messages can wait for")]
     NeedsApproval,
     /// The operator allows no new forums outside sites.
-    #[error("this server opens forums only in sites: make one at /sites")]
+    #[error("this server opens forums only in sites: use the line that /sites shows for one of them")]
     SitesOnly,
     /// Hubs could not store the name of a site's forum.
     #[error("the name of a site's forum is text of at most 1,024 bytes")]

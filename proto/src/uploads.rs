@@ -23,6 +23,8 @@ const LARGE: &str = "_HI";
 pub const UNNAMED_PATH: &str = "/images/im/new.jpg";
 /// The same for an image that any peer may get.
 pub const UNNAMED_PUBLIC_PATH: &str = "/images/im/public.jpg";
+/// AtomJump draws the number of a picture up to this. Hubs draw theirs from 64 bits.
+const IMPORTED_NUMBER_MAX: u64 = 100_000_000;
 /// What the names of restored images begin with that were public in a forum.
 const PUBLIC_IN: &str = "public-in-";
 
@@ -59,7 +61,15 @@ impl UploadName {
     pub fn path(self, variant: Variant) -> String {
         let Self { user, number } = self;
         let size = if variant == Variant::Large { LARGE } else { "" };
+        // AtomJump leaves the user out for a visitor who has not written yet.
+        let user = if user == 0 { String::new() } else { user.to_string() };
         format!("{FOLDER}{PREFIX}{user}-{number}{size}{ENDING}")
+    }
+
+    /// Returns whether an AtomJump server has made this name. Then its user is that server's, and may be somebody else here.
+    #[doc(hidden)]
+    pub const fn is_imported(self) -> bool {
+        self.number <= IMPORTED_NUMBER_MAX
     }
 
     /// The picture that a decoded path names, and in which size.
@@ -70,9 +80,12 @@ impl UploadName {
             None => (name, Variant::Small),
         };
         let (user, number) = name.split_once('-')?;
-        let name = Self { user: user.parse().ok()?, number: number.parse().ok()? };
+        let name =
+            Self { user: if user.is_empty() { 0 } else { user.parse().ok()? }, number: number.parse().ok()? };
         // Numbers can be written in other ways, too.
-        (name.path(variant) == path).then_some((name, variant))
+        let is_plain =
+            (user.is_empty() || user == name.user.to_string()) && number == name.number.to_string();
+        is_plain.then_some((name, variant))
     }
 
     /// The pictures whose addresses are in a text.
@@ -82,8 +95,16 @@ impl UploadName {
 
     /// The same one after the other, however many they are, and in which size.
     pub fn each_in(text: &str) -> impl Iterator<Item = (Self, Variant)> {
+        // Hubs up to release 0.4.0 do not know the names without a user. These come last, so that all hubs count the same others.
+        Self::those_in(text, true).chain(Self::those_in(text, false))
+    }
+
+    fn those_in(text: &str, with_user: bool) -> impl Iterator<Item = (Self, Variant)> {
         text.match_indices(FOLDER).filter_map(move |(at, _)| {
             let (path, rest) = text[at..].split_at(FOLDER.len());
+            if rest.strip_prefix(PREFIX)?.starts_with('-') == with_user {
+                return None;
+            }
             let is_part = |byte: &u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
             let name = &rest[..rest.bytes().take_while(is_part).count()];
             Self::of_path(&[path, name, ENDING].concat()).filter(|_| rest[name.len()..].starts_with(ENDING))
@@ -99,6 +120,12 @@ impl UploadName {
     pub fn to_wire(self) -> v1::UploadName {
         v1::UploadName { user_id: self.user, number: self.number }
     }
+}
+
+/// Returns the path of a picture without what an old server had before it, such as `/loop-server`.
+#[doc(hidden)]
+pub fn without_mount(path: &str) -> Option<&str> {
+    Some(&path[path.rfind(FOLDER)?..]).filter(|own| UploadName::of_path(own).is_some())
 }
 
 /// What a file's path is called in logs, and towards those who only keep its bytes: whoever knows a picture's address may see it.
@@ -138,6 +165,19 @@ mod tests {
     }
 
     #[test]
+    fn the_names_of_an_atomjump_server_are_understood() {
+        let anonymous = UploadName { user: 0, number: 55 };
+        assert_eq!(anonymous.path(Variant::Small), "/images/im/upl-55.jpg");
+        let text = format!("http://old/images/im/upl-55_HI.jpg {}", NAME.path(Variant::Small));
+        assert_eq!(
+            Vec::from_iter(UploadName::each_in(&text)),
+            [(NAME, Variant::Small), (anonymous, Variant::Large)]
+        );
+        assert_eq!(without_mount("/loop-server/images/im/upl-55.jpg"), Some("/images/im/upl-55.jpg"));
+        assert_eq!(without_mount("/loop-server/images/im/default.jpg"), None);
+    }
+
+    #[test]
     fn a_pictures_address_is_told_to_nobody_who_only_keeps_its_bytes() {
         for variant in [Variant::Small, Variant::Large] {
             assert_eq!(untold(&NAME.path(variant)), UNNAMED_PATH);
@@ -164,7 +204,8 @@ mod tests {
         #[test]
         fn any_text_is_read_without_panic(text in "(/images/im/|upl|[0-9]{1,3}|-|_HI|\\.jpg|é| ){0,30}") {
             for name in UploadName::all_in(&text) {
-                let written = format!("{PREFIX}{}-{}", name.user, name.number);
+                let user = if name.user == 0 { String::new() } else { format!("{PREFIX}{}", name.user) };
+                let written = format!("{user}-{}", name.number);
                 proptest::prop_assert!(text.contains(&written));
             }
         }

@@ -91,6 +91,8 @@ const fn expected(breakage: Bug) -> (&'static str, &'static [&'static str]) {
         Bug::EventsUnfiltered => ("events", &["events keep secrets"]),
         Bug::ConfinementIgnored => ("confined", &["nothing confined reaches a volunteer"]),
         Bug::PrivateRowsPlain | Bug::PrivateTaskOpened | Bug::PlainCopyReleased => LEAK,
+        Bug::RotationKeepsKey => ("rotation", &["a stolen key reads nothing new"]),
+        Bug::FormerKeyDropped => ("rotation", &["every private message stays readable"]),
         Bug::ConfinedUnarchived => ("lost-hubs", &["the archive has everything"]),
         Bug::ArchiveSkipsEntries | Bug::ArchiveDeletedEarly | Bug::ArchiveReusesStale => LOSS,
         Bug::IdsReusedAfterLoss => LOSS,

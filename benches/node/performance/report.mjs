@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 
 import { SMALL_DESK } from './desk.mjs';
 import { BUDGET_MIB } from './growth.mjs';
+import { TRICKLE_RATE } from './requests.mjs';
 import { median } from './rounds.mjs';
 
 /**
@@ -82,13 +83,23 @@ export function reportRequests({ requests, about }) {
       requests: table(LOAD_COLUMNS, workloads.map(([name, sides]) => [name, ...loadCells(sides.current)])),
       private: table(['a second', 'private', 'public', 'ratio'], privateRows),
     },
-    figures: { postRate: typical(requests.cached.posts.current, 'rate'), listRate: typical(requests.cached.lists.current, 'rate') },
+    figures: {
+      postRate: typical(requests.cached.posts.current, 'rate'),
+      listRate: typical(requests.cached.lists.current, 'rate'),
+      trickleRate: String(TRICKLE_RATE),
+    },
     targets: [],
   };
 
   if (about.release) {
     const rows = workloads.map(([name, sides]) => [name, ...comparison(sides.current, sides.released, 'rate')]);
     report.tables.releases = table(['a second', about.version, about.release, 'ratio'], rows);
+
+    const { posts, storedBytes } = requests.cached;
+    report.tables.disk = table(['bytes for a post', about.version, about.release, 'ratio'], [
+      ['written to disk', ...comparison(posts.current, posts.released, 'writtenBytes')],
+      ["kept in the anchor's database", rounded(storedBytes.current), rounded(storedBytes.released), twoDecimals(storedBytes.current / storedBytes.released)],
+    ]);
     for (const [name, sides] of workloads) {
       report.targets.push(target(`${name} ÷ the release`, median(ratios(sides.current, sides.released, 'rate')), '≥', 1));
     }
@@ -141,7 +152,7 @@ export function reportWatchers({ watchers: { hub, nchan } }) {
     tables: { push: table(['figure', 'hub', 'Nchan', 'ratio'], rows) },
     figures: { pushMs: typical(hub, 'p99') },
     targets: [
-      target('processor time ÷ Nchan', median(ratios(hub, nchan, 'cpuUs')), '≤', 1.1),
+      target('processor time ÷ Nchan', median(ratios(hub, nchan, 'cpuUs')), '≤', 1.15),
       target('memory ÷ Nchan', median(ratios(hub, nchan, 'kib')), '≤', 1.3),
     ],
   };

@@ -119,6 +119,13 @@ impl Admin {
         Ok(Self { hubs, token: Some(token), is_encrypted: tls.is_some(), ..self })
     }
 
+    /// Returns a client that shows another token over the same connections.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn showing(&self, token: Secret) -> Self {
+        Self { token: Some(token), ..self.clone() }
+    }
+
     /// Each of the hubs by itself, with its address.
     pub fn each(&self) -> Vec<(String, Self)> {
         let alone = |hub: &Hub| Self { hubs: vec![hub.clone()], answered: Arc::default(), ..self.clone() };

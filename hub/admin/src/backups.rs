@@ -57,9 +57,32 @@ impl Admin {
     /// The key of private messages, or no bytes if the hubs have none. A new server first takes `adopt`, unless that is empty.
     #[doc(hidden)]
     pub async fn exchange_message_key(&self, adopt: &[u8]) -> Result<Bytes, AdminError> {
+        Ok(self.exchange(adopt, Vec::new()).await?.key)
+    }
+
+    /// Returns the key of private messages, and then its former keys. The list is empty if the hubs have none.
+    #[doc(hidden)]
+    pub async fn message_keys(&self) -> Result<Vec<Bytes>, AdminError> {
+        let v1::MessageKeyReply { key, former_keys } = self.exchange(&[], Vec::new()).await?;
+        Ok([key].into_iter().chain(former_keys).filter(|key| !key.is_empty()).collect())
+    }
+
+    /// Offers a backup's newest key to a new server, which also decrypts with the `former` ones from then on.
+    #[doc(hidden)]
+    pub async fn offer_message_keys(&self, newest: &[u8], former: Vec<Bytes>) -> Result<(), AdminError> {
+        self.exchange(newest, former).await.map(drop)
+    }
+
+    async fn exchange(
+        &self,
+        adopt: &[u8],
+        former_keys: Vec<Bytes>,
+    ) -> Result<v1::MessageKeyReply, AdminError> {
         let ask = |mut hub: Client, request| async move { if_known(hub.exchange_message_key(request).await) };
-        let reply = self.ask(v1::MessageKeyRequest { adopt: Bytes::copy_from_slice(adopt) }, ask).await?;
-        Ok(reply.unwrap_or_default().key)
+        let reply = self
+            .ask(v1::MessageKeyRequest { adopt: Bytes::copy_from_slice(adopt), former_keys }, ask)
+            .await?;
+        Ok(reply.unwrap_or_default())
     }
 
     /// Decrypts those messages in one page of a forum that a recovery or an import had no key for.
@@ -85,4 +108,11 @@ pub(super) fn if_known<T>(answer: Result<Response<T>, Status>) -> Result<Respons
         Err(status) if status.code() == Code::Unimplemented => Ok(Response::new(None)),
         answer => Ok(answer?.map(Some)),
     }
+}
+
+/// Fails if the hub did not know the question.
+pub(super) fn known<T>(answer: Option<T>) -> Result<T, AdminError> {
+    answer.ok_or_else(|| {
+        AdminError::Impossible("this hub is of a release that cannot do this: upgrade it".to_owned())
+    })
 }

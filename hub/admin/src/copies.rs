@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use loop_proto::{
-    import_file::{CORRECT_HEADER, DECRYPTS_HEADER, VERIFIED_HEADER},
+    import_file::{CORRECT_HEADER, DECRYPTS_HEADER, VERIFIED_HEADER, WITH_FORMER_KEYS},
     v1,
 };
 use tokio::time::timeout;
@@ -41,11 +41,11 @@ pub enum CopyForm {
 }
 
 impl CopyForm {
-    const fn header(self) -> Option<&'static str> {
+    const fn header(self) -> Option<(&'static str, &'static str)> {
         match self {
-            Self::Stored => Some(DECRYPTS_HEADER),
+            Self::Stored => Some((DECRYPTS_HEADER, WITH_FORMER_KEYS)),
             Self::Plain => None,
-            Self::Corrected => Some(CORRECT_HEADER),
+            Self::Corrected => Some((CORRECT_HEADER, "true")),
         }
     }
 }
@@ -67,8 +67,8 @@ impl Admin {
     ) -> Result<ForumCopy, AdminError> {
         let patient = self.waiting(self.within.saturating_add(BEGINS_WITHIN));
         let copy = |mut hub: Client, mut request: Request<v1::CopyForumRequest>| async move {
-            if let Some(header) = form.header() {
-                request.metadata_mut().insert(header, MetadataValue::from_static("true"));
+            if let Some((header, value)) = form.header() {
+                request.metadata_mut().insert(header, MetadataValue::from_static(value));
             }
             let response = hub.copy_forum(request).await?;
             let is_verified = response.metadata().contains_key(VERIFIED_HEADER);

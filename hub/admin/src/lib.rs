@@ -7,9 +7,11 @@ mod copies;
 mod error;
 mod forums;
 mod local_hub;
+mod moves;
 mod problems;
 mod questions;
 mod reach;
+mod rotation;
 
 pub use admin::Admin;
 #[doc(hidden)]

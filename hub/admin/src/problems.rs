@@ -1,17 +1,12 @@
 //! Asks the hubs what is wrong, and gives the orders that end a problem.
 
-use std::time::Duration;
-
-use loop_proto::v1;
+use loop_proto::{problems::HUB_FILES_CHECKED_WITHIN, v1};
 
 use super::{
     admin::{Admin, Client},
-    backups::if_known,
+    backups::{if_known, known},
     error::AdminError,
 };
-
-/// The answering hub waits 100 seconds for the others to read their files.
-const HUBS_CHECKED_WITHIN: Duration = Duration::from_secs(100);
 
 impl Admin {
     /// Returns the status with its problems as values. With `catch_up`, it shows every change that has been acknowledged.
@@ -32,14 +27,14 @@ impl Admin {
     /// Ends a problem of this kind, which the operator has decided to live with.
     #[doc(hidden)]
     pub async fn accept_problem(&self, kind: &str) -> Result<(), AdminError> {
-        let ask = |mut hub: Client, request| async move { hub.accept_problem(request).await };
-        self.ask(v1::AcceptProblemRequest { kind: kind.to_owned() }, ask).await.map(drop)
+        let ask = |mut hub: Client, request| async move { if_known(hub.accept_problem(request).await) };
+        known(self.ask(v1::AcceptProblemRequest { kind: kind.to_owned() }, ask).await?).map(drop)
     }
 
     /// Has every hub check and repair its own files. Hubs up to release 0.4.0 check none.
     #[doc(hidden)]
     pub async fn check_hubs(&self) -> Result<v1::CheckHubsReply, AdminError> {
-        let patient = self.waiting(self.within.saturating_add(HUBS_CHECKED_WITHIN));
+        let patient = self.waiting(self.within.saturating_add(HUB_FILES_CHECKED_WITHIN));
         let ask = |mut hub: Client, request| async move { if_known(hub.check_hubs(request).await) };
         Ok(patient.ask(v1::CheckHubsRequest {}, ask).await?.unwrap_or_default())
     }

@@ -1,7 +1,7 @@
 //! Copies a running server into a folder, and merges such a copy into a server. Both work through the operators' API.
 //!
 //! `folder` defines a backup on disk, and `make` writes one. `import` hands data to the hubs in pieces. `restore` reads a
-//! backup and imports it. Each job tells a [`Progress`] callback how far it is, and returns a report for the caller to show.
+//! backup and imports it. `moving` brings an AtomJump server in, and writes one out. Each job tells a [`Progress`] callback how far it is, and returns a report for the caller to show.
 //!
 //! The crate is internal: `hubctl`, `loop-hub recover` and `loop-migrate` use it.
 
@@ -9,15 +9,18 @@
 
 mod check;
 mod decrypt;
+mod download;
 mod finished;
 mod folder;
 mod import;
 mod make;
+mod moving;
 mod progress;
 mod restore;
 
 pub use check::{BadCopy, CheckReport, LostMessages, check};
 pub use decrypt::{DecryptReport, decrypt};
+pub use download::{Download, Packed};
 pub use finished::{Backup, ForumFile};
 pub use folder::{NextIds, Verification, hash_of, unreadable};
 pub use import::{
@@ -27,6 +30,11 @@ pub use import::{
 pub use make::{
     NewBackup,
     report::{BackupReport, FilesKept},
+};
+pub use moving::{
+    images::{AdoptionReport, ImageFiles, adopt_images, belong_to_an_import},
+    move_in::{MoveIn, MoveInReport},
+    move_out::{MoveOut, MoveOutReport},
 };
 pub use progress::{Counter, Progress, log_progress};
 pub use restore::{

@@ -135,6 +135,7 @@ impl OnApplied {
 
 impl ApplySink for OnApplied {
     fn applied(&self, events: &[Event], _applied_index: u64) {
+        self.browsers.watchers.state_changed();
         let mut shown = Vec::new();
         self.counted.count(events);
         // Before any browser is told, and before any read is told that this is applied.
@@ -167,6 +168,7 @@ impl ApplySink for OnApplied {
     }
 
     fn replaced(&self, _applied_index: u64) {
+        self.browsers.watchers.state_changed();
         self.windows.clear();
         self.browsers.watchers.reset_before(self.reader.read(HubState::trimmed_through));
         self.browsers.watchers.all_changed();

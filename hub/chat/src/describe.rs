@@ -11,10 +11,36 @@ use loop_proto::{
 };
 use loop_raft_store::machine::{HubState, sites::SiteRole};
 
+/// What an author is to a forum's site.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Standing {
+    /// `None` for a visitor.
+    role: Option<&'static str>,
+    is_signed_on: bool,
+}
+
+impl Standing {
+    /// Whether a row's JSON stays valid for as long as its author has this standing. Images and the saved names of staff can change
+    /// by themselves.
+    pub fn allows_keeping_json_of(self, row: &v1::MessageStored) -> bool {
+        let message = Message::from_row(row).to_wire(&People::default());
+        let has_saved_name =
+            self.role.is_some() && message.author.is_some_and(|author| is_made_up(&author.name));
+        !has_saved_name && images_in(&message.text).is_empty()
+    }
+}
+
+fn images_in(text: &str) -> BTreeSet<UploadName> {
+    // Few texts have a path, and one character is found much faster than a folder's name.
+    if text.contains('/') { UploadName::all_in(text) } else { BTreeSet::new() }
+}
+
 /// Describes the messages of one forum.
 pub(crate) struct Describer<'a> {
     state: &'a HubState,
     scope: Option<Scope>,
+    /// The scope, if it is a site, and that site's record.
+    site: Option<(Scope, &'a v1::SiteRecord)>,
     bots: BTreeSet<u32>,
     people: &'a People,
 }
@@ -22,9 +48,13 @@ pub(crate) struct Describer<'a> {
 impl<'a> Describer<'a> {
     /// `people` are those whom the messages can mention.
     pub fn new(state: &'a HubState, forum: Option<ForumKey>, people: &'a People) -> Self {
-        let scope = forum.and_then(|key| state.scope_of(key));
+        Self::in_scope(state, forum.and_then(|key| state.scope_of(key)), people)
+    }
+
+    pub fn in_scope(state: &'a HubState, scope: Option<Scope>, people: &'a People) -> Self {
         let bots = scope.into_iter().flat_map(|site| state.bots(site)).map(|(user, _)| user).collect();
-        Self { state, scope, bots, people }
+        let site = scope.and_then(|scope| Some((scope, state.sites().site(scope)?)));
+        Self { state, scope, site, bots, people }
     }
 
     pub fn message(&self, row: &v1::MessageStored) -> v1::ChatMessage {
@@ -42,32 +72,40 @@ impl<'a> Describer<'a> {
                 restricted: self.state.is_restricted_name(name).then_some(true),
             })
         };
-        // Few texts have a path, and one character is found much faster than a folder's name.
-        if message.text.contains('/') {
-            message.images = UploadName::all_in(&message.text).into_iter().filter_map(image).collect();
-        }
+        message.images = images_in(&message.text).into_iter().filter_map(image).collect();
         message
     }
 
     /// Adds what the hubs know of an author. Staff who have given no name get their saved one, or else their site's.
     pub fn identify(&self, author: &mut v1::MessageAuthor) {
         number_nameless(author);
-        author.role = self.role(author.id).map(str::to_owned);
-        let Some(scope) = self.scope.filter(|scope| self.state.sites().site(*scope).is_some()) else {
-            return;
-        };
-        if author.role.is_none() {
-            author.signed_on = self.state.sites().sub(scope, author.id).map(|_| true);
-        } else if is_made_up(&author.name)
-            && let Some(name) = staff_name(self.state, scope, author.id)
+        let standing = self.standing(author.id);
+        author.role = standing.role.map(str::to_owned);
+        author.signed_on = standing.is_signed_on.then_some(true);
+        if standing.role.is_some()
+            && is_made_up(&author.name)
+            && let Some(name) = self.site.and_then(|(site, _)| staff_name(self.state, site, author.id))
         {
             author.name.clone_from(name);
         }
     }
 
+    /// Looks up what a user is to the forum's site.
+    pub fn standing(&self, user: u32) -> Standing {
+        let role = self.role(user);
+        let is_signed_on =
+            role.is_none() && self.site.is_some_and(|(site, _)| self.state.sites().sub(site, user).is_some());
+        Standing { role, is_signed_on }
+    }
+
     /// `None` for a visitor.
     pub fn role(&self, user: u32) -> Option<&'static str> {
-        match self.state.user_role(self.scope.filter(|_| user != 0)?, user) {
+        let scope = self.scope.filter(|_| user != 0)?;
+        let role = match self.site {
+            Some((_, record)) => SiteRole::of(record, user),
+            None => self.state.user_role(scope, user),
+        };
+        match role {
             SiteRole::Visitor => self.bots.contains(&user).then_some("bot"),
             role => Some(role.name()),
         }

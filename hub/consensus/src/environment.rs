@@ -19,6 +19,9 @@ use loop_raft_store::{
         disk::{Dir, RealDir},
     },
 };
+use tokio::sync::Notify;
+
+use crate::group::secrets::OwnSecrets;
 
 type OpenDir = dyn Fn(&Path) -> io::Result<Arc<dyn Dir>> + Send + Sync;
 
@@ -57,6 +60,8 @@ pub struct Environment {
     helper: Option<PathBuf>,
     anchor_folder: Option<PathBuf>,
     tls: Option<HubTls>,
+    listening: Arc<Notify>,
+    secrets: Option<Arc<OwnSecrets>>,
 }
 
 impl Environment {
@@ -75,6 +80,8 @@ impl Environment {
             helper: None,
             anchor_folder: None,
             tls: None,
+            listening: Arc::default(),
+            secrets: None,
         }
     }
 
@@ -94,6 +101,25 @@ impl Environment {
     #[must_use]
     pub fn with_memory_meter(self, measure: Arc<MemoryMeter>) -> Self {
         Self { memory_meter: Some(measure), ..self }
+    }
+
+    /// Lets the hub replace its secrets.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_secrets(self, secrets: OwnSecrets) -> Self {
+        Self { secrets: Some(Arc::new(secrets)), ..self }
+    }
+
+    /// Returns the hub's secrets, if it can replace them.
+    #[doc(hidden)]
+    pub fn secrets(&self) -> Option<Arc<OwnSecrets>> {
+        self.secrets.clone()
+    }
+
+    /// Returns what the hub notifies once its ports are open.
+    #[doc(hidden)]
+    pub fn listening(&self) -> Arc<Notify> {
+        self.listening.clone()
     }
 
     /// Returns what measures the hub's memory, if the hub keeps to its budget.

@@ -10,3 +10,5 @@ pub mod group;
 pub mod log;
 pub mod membership;
 pub mod raft;
+#[doc(hidden)]
+pub mod rotation;

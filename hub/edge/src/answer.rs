@@ -357,7 +357,7 @@ fn headers_of(context: &ReplyContext, headers: &mut HeaderMap, unix_seconds: u64
         }
         Endpoint::SearchChat => {
             session_headers(headers);
-            headers.insert(CACHE_CONTROL, HeaderValue::from_static("private, no-transform"));
+            headers.insert(CACHE_CONTROL, HeaderValue::from_static("private, no-store, no-transform"));
         }
         Endpoint::Logout => {
             session_headers(headers);
@@ -428,9 +428,10 @@ pub fn finish(mut answer: Answer, is_head: bool, unix_seconds: u64) -> Answer {
     answer
 }
 
-/// The same with its date.
+/// Adds the date. Every answer passes through here, so this also keeps caches from storing one that does not allow it.
 pub fn dated(mut answer: Answer, unix_seconds: u64) -> Answer {
     answer.headers_mut().insert(DATE, dates::header(unix_seconds));
+    answer.headers_mut().entry(CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));
     answer
 }
 

@@ -104,7 +104,7 @@ impl Default for HttpConfig {
             payment_url: None,
             plugins: false,
             mails: false,
-            demo_forum: "ajps_test".to_owned(),
+            demo_forum: loop_proto::sites::FRONT_PAGE_FORUM.to_owned(),
         }
     }
 }

@@ -11,6 +11,7 @@
 mod answer;
 mod answer_body;
 mod api;
+mod appearance;
 mod assets;
 mod assist;
 mod base_url;

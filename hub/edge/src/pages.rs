@@ -19,6 +19,12 @@ pub fn front(config: &HttpConfig, base_url: &str, hubs: &[String]) -> Answer {
     own_page(page, with_chat(&reachable(base_url, hubs)))
 }
 
+/// Returns `/` of a server that is not for strangers. It advertises nothing, and leads to the log-in.
+pub(crate) fn plain_front() -> Answer {
+    let policy = "default-src 'none'; style-src 'self'; img-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
+    own_page(include_str!("../../web/plain-front.html").to_owned(), HeaderValue::from_static(policy))
+}
+
 /// `/embed`: makes the line by which a site shows a chat, and shows it.
 pub fn embed(base_url: &str, hubs: &[String]) -> Answer {
     let page = include_str!("../../web/embed.html")
@@ -65,7 +71,7 @@ fn with_chat(hubs: &[String]) -> HeaderValue {
     let others: String =
         hubs.iter().skip(1).filter(|url| is_plain(url)).map(|url| format!(" {url}")).collect();
     let policy = format!(
-        "default-src 'self'; script-src 'self'; frame-src 'self'{others}; img-src 'self'{others}; \
+        "default-src 'self'; script-src 'self'; frame-src 'self'{others}; img-src 'self' data:{others}; \
          object-src 'none'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
     );
     HeaderValue::from_str(&policy).unwrap_or(answer::TEXT_PAGE)

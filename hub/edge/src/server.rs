@@ -26,8 +26,8 @@ const HEAD_BYTES_MAX: usize = 72 * 1024;
 const REFUSAL: &[u8] =
     b"HTTP/1.1 503 Service Unavailable\r\nRetry-After: 2\r\nContent-Length: 0\r\nConnection: close\r\n\r\n";
 
-/// Requests at once on one HTTP/2 connection.
-const STREAMS_MAX: u32 = 64;
+/// Requests at once on one HTTP/2 connection. A program that follows all the forums that it may has room for 64 other calls.
+const STREAMS_MAX: u32 = crate::programs::FOLLOWERS_MAX + 64;
 
 /// Bytes in flight of one HTTP/2 body: a form at its limit in a few rounds.
 const WINDOW_BYTES: u32 = 64 * 1024;

@@ -23,6 +23,7 @@ use tokio_util::sync::CancellationToken;
 use super::{
     answer::{self, Answer, in_time},
     answer_body::AnswerBody,
+    appearance::PageLook,
     assets, assist, base_url,
     body::{Bodies, Form, waits_for_continue},
     config::HttpConfig,
@@ -57,6 +58,7 @@ pub struct Edge {
     uploads: Uploads,
     slots: Slots,
     watching: Watching,
+    followers: programs::Followers,
     services: Option<Services>,
     answers: measure::Answers,
     join_checks: Buckets<IpAddr>,
@@ -105,6 +107,7 @@ impl Edge {
             uploads: Uploads::new(&config, gateway.clone(), refusals.clone()),
             slots: Slots::new(config.requests_max, refusals),
             watching,
+            followers: programs::Followers::default(),
             answers: measure::Answers::default(),
             join_checks: Buckets::new(JOIN_ADDRESSES_MAX),
             config,
@@ -221,6 +224,7 @@ impl Edge {
             Route::ImageExists => uploads::exists(parts),
             Route::MissingImage => uploads::missing(),
             Route::File => self.file_or_invitation(parts, &head).await,
+            Route::Front if self.gateway.is_sites_only() => pages::plain_front(),
             Route::Front => pages::front(&self.config, &head.base_url, &hubs()),
             Route::Site => return self.site(parts, &head, body).await,
             Route::Join => return self.join(parts, &head, body).await,
@@ -484,6 +488,7 @@ impl Edge {
             self.config;
         let stops_typing = shim::stops_typing(&call);
         let origin = NewOrigin::of(&call.request.base_url, &*self.gateway);
+        let look = self.look_of_page(&call);
         let mut told = match door {
             Door::Read => in_time(self.gateway.read(call, read), read, CallError::Timeout).await,
             Door::Write => {
@@ -505,7 +510,16 @@ impl Edge {
         if let Some(origin) = origin {
             told = told.map(|made| origin.answer(made, &reply.named, &*self.gateway));
         }
+        if let Some(look) = look {
+            told = told.map(|page| look.apply(page.naming(&reply.named)));
+        }
         self.told(&reply, told)
+    }
+
+    /// Returns the appearance of the site whose chat page is asked for.
+    fn look_of_page(&self, call: &ClientCall) -> Option<PageLook> {
+        let forums = self.mounts.forums.as_ref().filter(|_| call.request.endpoint() == Endpoint::ChatPage)?;
+        Some(PageLook::new(forums.appearance(call.forum_name()?, true)?, &call.params))
     }
 
     /// A call after which the session may go on under another id.

@@ -72,6 +72,24 @@ pub async fn serve(
     Ok(reply)
 }
 
+/// Changes the settings that `change` has, and returns all settings of the site.
+pub async fn settings(
+    forums: &dyn Forums,
+    (site, change): (String, v1::Settings),
+    Client { session, bot_key, from, base_url, .. }: Client<'_>,
+    env: &dyn Environment,
+    within: Duration,
+) -> Result<v1::Settings, SiteError> {
+    let mut named = Params::default();
+    named.set("ses", session);
+    let session = Session::choose(v1::Endpoint::Unspecified, &named, &Cookies::default(), env);
+    let session_id = bot_key.unwrap_or_else(|| session.key());
+
+    let visitor = Some(SiteVisitor { session_id, next_session_id: String::new(), from });
+    let call = SiteCall { request: v1::SiteRequest { site, ..Default::default() }, visitor, base_url };
+    in_time(forums.settings(call, change, within), within, CallError::Indeterminate).await
+}
+
 /// Answers `POST /site`. Cookies do not count, so no other page can act for its visitor.
 pub async fn answer(
     forums: &dyn Forums,

@@ -37,7 +37,7 @@ impl Wanted {
         match path.rsplit('/').next() {
             Some(
                 "Read" | "Watch" | "ListMessages" | "GetMessage" | "SearchMessages" | "CountMessages"
-                | "Follow" | "Poll" | "WhoAmI",
+                | "Follow" | "Poll" | "WhoAmI" | "GetSettings" | "GetAppearance",
             ) => Self::Look,
             _ => Self::Change,
         }

@@ -20,7 +20,7 @@ use loop_proto::{
     content::ContentHash,
     overload::{Refusals, Resource},
     pieces::{self, Part, Pieces},
-    uploads::{UploadName, is_picture},
+    uploads::{UploadName, is_picture, without_mount},
     v1::ContentType,
 };
 use parking_lot::Mutex;
@@ -122,8 +122,9 @@ impl Statics {
             return file.answer(&parts.headers);
         }
         let mut found = self.gateway.published(path);
-        if found.is_none() && UploadName::of_path(path).is_some() {
-            found = match self.gateway.uploaded(path, config.read_within).await {
+        // An imported image keeps its address also if the old server was under a path.
+        if let Some(image) = without_mount(path).filter(|_| found.is_none()) {
+            found = match self.gateway.uploaded(image, config.read_within).await {
                 Ok(found) => found,
                 Err(error) => return answer::unserved_without_text(&error),
             };
@@ -140,7 +141,8 @@ impl Statics {
                 },
             },
         };
-        let is_private = UploadName::of_path(path).is_some_and(|(name, _)| self.gateway.is_private(name));
+        let image = without_mount(path).and_then(UploadName::of_path);
+        let is_private = image.is_some_and(|(name, _)| self.gateway.is_private(name));
         let served = served.map(|mut answer| {
             if !is_private {
                 answer.extensions_mut().insert(Public);
@@ -192,7 +194,7 @@ impl Statics {
     ) -> Result<Answer, CallError> {
         let mut file = published_file(found);
         if UploadName::of_path(&found.path).is_some_and(|(name, _)| self.gateway.is_private(name)) {
-            file.cache_control = HeaderValue::from_static("private, max-age=86400, immutable");
+            file.cache_control = HeaderValue::from_static("private, no-store");
         }
         if let Some(unchanged) = file.unchanged(&asked.headers) {
             return Ok(unchanged);

@@ -67,6 +67,14 @@ impl HubService for HubGrpc {
         reply.map(Response::new).ok_or_else(|| Status::not_found("this hub does not run such a duty"))
     }
 
+    async fn offer_secrets(
+        &self,
+        request: Request<v1::SecretsOffer>,
+    ) -> Result<Response<v1::HubSecrets>, Status> {
+        loop_hub_consensus::rotation::take_offer(&self.links.mesh.group, request.into_inner())
+            .map(Response::new)
+    }
+
     async fn propose(
         &self,
         request: Request<Streaming<v1::ToLeader>>,

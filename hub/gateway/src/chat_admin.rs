@@ -33,6 +33,15 @@ pub trait ChatAdmin: Send + Sync {
         request: v1::SiteRequest,
         deadline: Instant,
     ) -> BoxFuture<'_, Result<v1::SiteReply, SiteError>>;
+    /// Changes the settings that the request has, with an operator's rights, and returns all settings of its site.
+    #[doc(hidden)]
+    fn settings(
+        &self,
+        _request: v1::UpdateSettingsRequest,
+        _deadline: Instant,
+    ) -> BoxFuture<'_, Result<v1::Settings, SiteError>> {
+        Box::pin(async { Err(CallError::Upgrading.into()) })
+    }
     /// Deletes a user's account, with all that has its address. Their messages stay.
     fn remove_account(&self, _user: u32) -> BoxFuture<'_, Result<(), SiteError>> {
         Box::pin(async { Err(SiteError::Forbidden("this hub removes no accounts")) })

@@ -320,6 +320,12 @@ pub trait Gateway: Send + Sync + 'static {
         false
     }
 
+    /// Returns whether forums outside sites are refused, so that the front page can have no chat.
+    #[doc(hidden)]
+    fn is_sites_only(&self) -> bool {
+        false
+    }
+
     /// Returns the private content that this server's volunteers can read.
     #[doc(hidden)]
     fn exposure(&self) -> Exposure {
@@ -519,6 +525,23 @@ pub trait Forums: Send + Sync + 'static {
         within: Duration,
     ) -> BoxFuture<'_, Result<v1::SiteReply, SiteError>> {
         self.site(call, within)
+    }
+
+    /// Changes the settings that `change` has in the site that `call` names, and returns all of them. An empty change only reads.
+    #[doc(hidden)]
+    fn settings(
+        &self,
+        _call: SiteCall,
+        _change: v1::Settings,
+        _within: Duration,
+    ) -> BoxFuture<'_, Result<v1::Settings, SiteError>> {
+        Box::pin(async { Err(CallError::Upgrading.into()) })
+    }
+
+    /// Returns the look of the chat of a forum with this name, or `None` if it has the built-in one.
+    #[doc(hidden)]
+    fn appearance(&self, _name: &[u8], _with_logo: bool) -> Option<v1::Appearance> {
+        None
     }
 
     /// Returns whether a request is served although others could guess its session's id.

@@ -1,6 +1,7 @@
 //! What the dashboard needs for its overview and its set-up checklist. The operators' wing implements it.
 
-use futures::future::BoxFuture;
+use bytes::Bytes;
+use futures::{future::BoxFuture, stream::BoxStream};
 use loop_proto::{cluster_changes::Snapshot, v1};
 use tonic::Status;
 
@@ -15,6 +16,22 @@ pub enum LinkError {
     Unknown,
 }
 
+/// One login to the dashboard.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Login {
+    /// A rotation begins a new round, and ends the logins of all earlier ones.
+    pub round: u32,
+    pub id: u64,
+}
+
+/// How often operators have made backups, were shown the recovery key, and have rotated the secrets.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct SecretUses {
+    pub backups: u32,
+    pub recovery_keys: u32,
+    pub rotations: u32,
+}
+
 /// A site that an operator has created.
 pub struct NewSite {
     pub site: v1::SiteInfo,
@@ -22,9 +39,29 @@ pub struct NewSite {
     pub password: Option<String>,
 }
 
+/// A backup as one tar file.
+pub struct BackupFile {
+    pub size: u64,
+    pub bytes: BoxStream<'static, Bytes>,
+    pub is_verified: bool,
+}
+
+/// Makes a backup for a browser.
+pub type MakeBackup = dyn Fn() -> Reply<'static, BackupFile> + Send + Sync;
+
 pub trait Setup: Send + Sync {
     /// Spends the code of a login link.
     fn redeem_login_link(&self, code: &str) -> Result<(), LinkError>;
+
+    fn begin_login(&self) -> Login;
+
+    /// Returns whether a logout or a rotation has ended this login.
+    fn has_login_ended(&self, login: Login) -> bool;
+
+    /// Ends a login, whose cookie expires at `until_s`, on all hubs.
+    fn end_login(&self, login: Login, until_s: u64) -> BoxFuture<'_, ()>;
+
+    fn uses_of_secrets(&self) -> SecretUses;
 
     /// Returns the status, the overview and the problems of one moment.
     fn diagnose(&self) -> BoxFuture<'_, v1::DiagnoseReply>;
@@ -61,6 +98,24 @@ pub trait Setup: Send + Sync {
     fn invitations(&self) -> BoxFuture<'_, Vec<v1::JoinCodeInfo>>;
 
     fn revoke_invitation(&self, number: u32) -> Reply<'_, ()>;
+
+    /// Returns whose chats the server hosts: `own-sites`, `anybody`, `mixed` or `unchosen`.
+    fn hosting(&self) -> &'static str;
+
+    /// Opens the server to anybody, or restricts it to the operator's own sites.
+    fn choose_hosting(&self, is_open: bool) -> Reply<'_, ()>;
+
+    /// Gives an account a new password, and returns it.
+    fn reset_password(&self, email: String) -> Reply<'_, String>;
+
+    /// Returns the bounds of the replicated state.
+    fn quotas(&self) -> Vec<v1::BoundInfo>;
+
+    /// Raises a bound. It refuses to lower one, because that may delete data.
+    fn raise_quota(&self, name: String, value: u64) -> Reply<'_, ()>;
+
+    /// Lets the status count a verified backup as made now.
+    fn note_backup(&self) -> Reply<'_, ()>;
 
     /// Returns when the mail server has accepted a test mail.
     fn send_test_mail(&self, to: String) -> Reply<'_, ()>;

@@ -16,7 +16,7 @@ use super::error::ConfigError;
 
 /// Under which words the help lists options. Those without one are what every hub needs.
 const GROUP: &str = "The group";
-const SECRETS: &str = "Secrets";
+pub(crate) const SECRETS: &str = "Secrets";
 const BROWSERS: &str = "Browsers";
 const MAIL: &str = "Mail";
 const LIMITS: &str = "Limits on clients";
@@ -29,6 +29,7 @@ const DEVICES: &str = "Academics' devices";
 const TRACES: &str = "Tracing";
 
 /// What may be given on the command line, in the environment (`LOOP_HUB_…`) or in the file.
+// Programs may name every field, so a new option goes into `all_options.rs`.
 #[derive(Args, Clone, Debug, Default, Deserialize, Serialize)]
 #[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Options {

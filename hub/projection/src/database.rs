@@ -62,6 +62,8 @@ pub struct Database {
     engine: ProjectionEngine,
     /// It is MariaDB, which takes many rows in one go. Others would be told each by itself.
     takes_many: bool,
+    /// The server has a binary log, and does not let this user keep the rows out of it.
+    pub fills_binary_log: bool,
 }
 
 async fn within<T>(query: impl Future<Output = mysql_async::Result<T>>) -> Result<T, Trouble> {
@@ -100,7 +102,8 @@ impl Database {
         writer: [u8; 16],
     ) -> Result<(Self, Found), Trouble> {
         let conn = within(connect(config)).await?;
-        let mut database = Self { conn, writer, hub, engine: config.engine, takes_many: false };
+        let mut database =
+            Self { conn, writer, hub, engine: config.engine, takes_many: false, fills_binary_log: false };
         // MySQL 8 would tell sizes of yesterday; MariaDB does not know that setting, and passes over it.
         let fresh_sizes = "/*!80000 , SESSION information_schema_stats_expiry = 0 */";
         database
@@ -111,6 +114,7 @@ impl Database {
         database
             .run("SET SESSION sql_mode = 'STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTION', SESSION autocommit = 1")
             .await?;
+        database.fills_binary_log = !database.leave_binary_log().await?;
         database.be_the_only_writer().await?;
         database.check_tables().await?;
         database.takes_many = database.is_mariadb().await?;
@@ -125,6 +129,12 @@ impl Database {
 
     async fn rows(&mut self, query: &str) -> Result<Vec<Row>, Trouble> {
         within(self.conn.query(query)).await
+    }
+
+    /// Returns whether the rows stay out of the binary log. They can be made anew at any time, and erased ones would last there.
+    async fn leave_binary_log(&mut self) -> Result<bool, Trouble> {
+        let has_log: Option<bool> = within(self.conn.query_first("SELECT @@GLOBAL.log_bin")).await?;
+        Ok(has_log != Some(true) || self.run("SET SESSION sql_log_bin = 0").await.is_ok())
     }
 
     async fn is_mariadb(&mut self) -> Result<bool, Trouble> {

@@ -185,6 +185,12 @@ impl Projection {
         self.report().problem(self.place())
     }
 
+    /// Returns whether the database also writes the rows to its binary log, because its user may not prevent that.
+    #[doc(hidden)]
+    pub fn fills_binary_log(&self) -> bool {
+        self.status.fills_binary_log()
+    }
+
     /// Rows that wait to be written, and how many may.
     pub fn held(&self) -> (usize, usize) {
         self.inbox.held()

@@ -125,6 +125,7 @@ struct Inner {
     rebuilds: u64,
     batches: u64,
     rows: u64,
+    fills_binary_log: bool,
 }
 
 impl Default for Status {
@@ -141,6 +142,7 @@ impl Default for Status {
             rebuilds: 0,
             batches: 0,
             rows: 0,
+            fills_binary_log: false,
         }))
     }
 }
@@ -162,6 +164,14 @@ impl Status {
         }
         inner.phase = phase;
         true
+    }
+
+    pub(crate) fn set_fills_binary_log(&self, fills: bool) {
+        self.0.lock().fills_binary_log = fills;
+    }
+
+    pub(crate) fn fills_binary_log(&self) -> bool {
+        self.0.lock().fills_binary_log
     }
 
     /// Some rows are not what was applied. It stays so until they are made anew.

@@ -125,6 +125,7 @@ impl Writer {
             () = self.shutdown.cancelled() => return Ok(()),
             opened = Database::open(&self.config, self.hub, self.name) => opened?,
         };
+        self.status.set_fills_binary_log(database.fills_binary_log);
         let goes_on =
             asked.is_none() && self.following.as_ref().is_some_and(|following| following.goes_on(found));
         if goes_on {

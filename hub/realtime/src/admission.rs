@@ -43,6 +43,12 @@ pub trait SiteRules: Send + Sync {
     /// Whether a user who has entered still may.
     fn may_stay(&self, site: Scope, user: u32, origin: Option<&str>) -> Result<(), Refusal>;
 
+    /// Returns a number that changes when tokens which were valid for a site may no longer be.
+    #[doc(hidden)]
+    fn key_stamp(&self, _site: Scope) -> u64 {
+        0
+    }
+
     /// Begins to follow the changes that can make [`Self::may_stay`] refuse somebody.
     #[doc(hidden)]
     fn follow_changes(&self) -> ChangedSites {

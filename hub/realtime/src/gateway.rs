@@ -115,6 +115,8 @@ struct State {
     stale_sites: BTreeSet<Scope>,
     /// These members are checked once more, because a ban may have come while they were signing on.
     new_members: Vec<ConnectionId>,
+    /// This is what [`SiteRules::key_stamp`] said before each member signed on.
+    key_stamps: BTreeMap<ConnectionId, u64>,
     ledger: Ledger<ReplyTo>,
     /// Clients that are not heard now, each with the token that ends its pause.
     paused: BTreeMap<ConnectionId, CancellationToken>,

@@ -4,13 +4,14 @@ use anyhow::{Result, bail};
 use loop_net::io::Io;
 use loop_proto::{
     ids::ForumId,
+    sites::Scope,
     uploads::UploadName,
     v1::{self, command::Body, erasure_step::Step, outcome::Kind},
 };
 use loop_raft_store::machine::{
     self, HubState,
     command::{ERASED_IMAGES_MAX, SITE_BATCH_MAX},
-    sites::Entry,
+    sites::{Entry, Key, Kind as EntryKind},
 };
 
 /// Applies a command at the state's own time.
@@ -30,13 +31,39 @@ pub fn apply_with(io: &Io, state: &mut HubState, body: Body) -> Result<()> {
     }
 }
 
+/// Replaces the secrets of the state, as `hubctl rotate` does.
+pub fn rotate(state: &mut HubState) -> Result<()> {
+    let mut seed = vec![0; 32];
+    Io::system().fill_random(&mut seed);
+    apply(state, Body::RaiseLevel(v1::RaiseLevel { level: machine::level::ROTATION }))?;
+    apply(
+        state,
+        v1::extension::Command::RotateSecrets(v1::RotateSecrets { seed: seed.into(), scope: None })
+            .into_body(),
+    )
+}
+
 /// Stores an entry in the table of sites.
 pub fn store_entry(state: &mut HubState, entry: &Entry) -> Result<()> {
     let (scope, store) = (entry.key.scope.to_bytes(), vec![entry.to_wire()]);
     apply(state, Body::ChangeSites(v1::ChangeSites { scope, store, ..Default::default() }))
 }
 
-/// Removes one, if it is there.
+/// Replaces the extras of a site, if the state has that site.
+pub fn store_extras(state: &mut HubState, noted: &v1::ExtrasOfSite) -> Result<()> {
+    let record = Scope::from_bytes(&noted.site)
+        .and_then(|site| state.sites().get(&Key::new(site, EntryKind::Site, 0)));
+    let Some(record) = record else { return Ok(()) };
+    let change =
+        v1::ChangeSites { scope: noted.site.clone(), store: vec![record.to_wire()], ..Default::default() };
+    let command = v1::ChangeSiteWithExtras { change: Some(change), extras: noted.extras.clone() };
+
+    // The hub that wrote the notes had this level, but the state may be older than they are.
+    apply(state, Body::RaiseLevel(v1::RaiseLevel { level: machine::level::SITE_EXTRAS }))?;
+    apply(state, v1::extension::Command::ChangeSiteWithExtras(command).into_body())
+}
+
+/// Removes an entry, if it is there.
 pub fn remove_entry(state: &mut HubState, entry: &Entry) -> Result<()> {
     let (scope, remove) = (entry.key.scope.to_bytes(), vec![entry.to_wire()]);
     apply(state, Body::ChangeSites(v1::ChangeSites { scope, remove, ..Default::default() }))

@@ -18,7 +18,10 @@ use loop_proto::{
 };
 use loop_raft_store::machine::{ContentFile, HubState};
 
-use crate::commands::{apply, remove_images};
+use crate::{
+    commands::{apply, remove_images},
+    image_notes::ImageNotes,
+};
 
 /// The folder in which peers and backups keep each file under its hash.
 pub const CONTENT: &str = "content";
@@ -79,24 +82,24 @@ pub fn give_up(state: &mut HubState, anchor: PeerId, paths: &[String]) -> Result
     published.chunks(FILES_PER_COMMAND_MAX).try_for_each(remove)
 }
 
-/// Notes which messages show which images, also for images that the state does not know and `later` commands have stored. Returns how
-/// many images are shown whose files are not known.
+/// Notes which messages show which images, also for images that only the anchor's `notes` or `later` commands know. Returns how many
+/// images are shown whose files are not known.
 pub fn name_images(
     state: &mut HubState,
     anchor: PeerId,
     shown: &[(UploadName, v1::NamingMessage)],
+    notes: &ImageNotes,
     later: &[Body],
 ) -> Result<usize> {
-    // A command does not say whose image it stores. The number is random, so it alone finds the files.
+    // A command does not say whose new image it stores. The number is random, so it alone finds the files.
     let mut stored = BTreeMap::new();
+    let mut restored = BTreeMap::new();
     for command in later {
         match command {
             Body::StoreUpload(new) => drop(stored.insert(new.number, (new.small.clone(), new.large.clone()))),
-            Body::RestoreUploads(old) => {
-                stored.extend(old.uploads.iter().filter_map(|image| {
-                    Some((image.name?.number, (image.small.clone(), image.large.clone())))
-                }))
-            }
+            Body::RestoreUploads(old) => restored.extend(old.uploads.iter().filter_map(|image| {
+                Some((UploadName::of_wire(&image.name?), (image.small.clone(), image.large.clone())))
+            })),
             _ => {}
         }
     }
@@ -110,8 +113,10 @@ pub fn name_images(
             .upload(*name)
             .map(|image| image.to_wire(*name))
             .map(|image| (image.small, image.large));
+        let found =
+            || restored.get(name).or(stored.get(&name.number)).cloned().or_else(|| notes.files_of(*name));
         let Some((small, large)) =
-            known.or_else(|| stored.get(&name.number).map(|(small, large)| (here(small), here(large))))
+            known.or_else(|| found().map(|(small, large)| (here(&small), here(&large))))
         else {
             unknown.insert(*name);
             continue;

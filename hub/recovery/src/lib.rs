@@ -15,6 +15,7 @@ mod config;
 mod entry_file;
 mod exchange;
 mod files;
+pub mod image_notes;
 pub mod log_reader;
 pub mod losses;
 mod outside;

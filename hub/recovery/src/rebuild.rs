@@ -277,6 +277,8 @@ impl<'a> Merge<'a> {
     fn message(&mut self, source: &Source, mut row: v1::MessageStored) -> Option<v1::MessageStored> {
         let state = self.state;
         let came_encrypted = is_encrypted(&row);
+        // The other replicas keep a row under the key that it was written with.
+        let former_key = state.message_key().and_then(|key| key.of_row(&row));
         if decrypt_with(&self.keys, &mut row).is_err() {
             // This is taken if the recovery has put the same placeholder into the state, or if there is no fingerprint.
             row = unreadable::placeholder(row);
@@ -297,11 +299,13 @@ impl<'a> Merge<'a> {
 
         let forum = state.forum(ForumId::new(row.forum_id)?)?;
         let form = Form::of(state, forum, &row);
-        if matches!(form, Form::Mixed { .. }) && !is_exact && row.active && forum.replicas.len() > 1 {
+        let is_key_unknown = !key.former().is_empty() && form.encrypts(came_encrypted, is_exact);
+        let is_unknown = matches!(form, Form::Mixed { .. }) || is_key_unknown;
+        if is_unknown && !is_exact && row.active && forum.replicas.len() > 1 {
             self.guessed.push(row.clone());
         }
         if form.encrypts(came_encrypted, is_exact) {
-            key.encrypt(&mut row);
+            former_key.unwrap_or(key).encrypt(&mut row);
         }
         Some(row)
     }
@@ -468,7 +472,7 @@ pub fn placeholder(forum: &Forum) -> v1::ForumStored {
         v1::ForumAccess::PublicAdminWriteOnly
     };
     let row = new_rows::new_forum(forum.id, forum.key, "", None, HubTime::default());
-    v1::ForumStored { access: access.into(), group_user_id: forum.access.group_user, ..row }
+    v1::ForumStored { access: access.into(), group_user_id: forum.group_user(), ..row }
 }
 
 #[cfg(test)]

@@ -72,6 +72,7 @@ pub struct SiteNotes {
     /// All forums, also those outside sites. The notes say nothing about any other.
     pub forums: BTreeSet<ForumKey>,
     pub entries: BTreeMap<Key, Arc<Entry>>,
+    pub extras: Vec<v1::ExtrasOfSite>,
     /// The owners of forums that have left a private site, by hexadecimal key. Nobody else can enter those.
     pub heirs: BTreeMap<String, u32>,
     /// The sessions of desks' guests, who have no other way back into their conversations.
@@ -102,6 +103,8 @@ struct Wire {
     heirs: BTreeMap<String, u32>,
     #[prost(bool, tag = "9")]
     has_other_peers: bool,
+    #[prost(message, repeated, tag = "10")]
+    extras: Vec<v1::ExtrasOfSite>,
 }
 
 /// Whether more than one peer has ever been able to get forums and files.
@@ -163,6 +166,7 @@ impl SiteNotes {
             entries,
             guests,
             heirs,
+            extras: state.sites().extras().to_wire(None).collect(),
             has_other_peers: has_other_peers(state),
         }
     }
@@ -172,8 +176,18 @@ impl SiteNotes {
         let bytes = fs::read(dir.join(FILE)).ok()?;
         let (body, _) =
             bytes.split_last_chunk::<32>().filter(|(body, sum)| Sha256::digest(body)[..] == sum[..])?;
-        let Wire { group, record, at_ms, next_user, forum_keys, entries, guests, heirs, has_other_peers } =
-            Wire::decode(body).ok()?;
+        let Wire {
+            group,
+            record,
+            at_ms,
+            next_user,
+            forum_keys,
+            entries,
+            guests,
+            heirs,
+            has_other_peers,
+            extras,
+        } = Wire::decode(body).ok()?;
         let keyed = |wire| Entry::from_wire(wire).map(|entry| (entry.key, entry));
         let entries = entries.into_iter().map(keyed).collect::<Option<_>>()?;
         let forums = forum_keys.chunks(16).map(ForumKey::from_bytes).collect::<Option<_>>()?;
@@ -186,6 +200,7 @@ impl SiteNotes {
             guests,
             heirs,
             has_other_peers,
+            extras,
         })
     }
 
@@ -200,6 +215,7 @@ impl SiteNotes {
             guests,
             heirs,
             has_other_peers,
+            extras,
         } = self;
         let forum_keys = forums.into_iter().flat_map(|key| key.0).collect();
         let mut bytes = Wire {
@@ -212,6 +228,7 @@ impl SiteNotes {
             guests,
             heirs,
             has_other_peers,
+            extras,
         }
         .encode_to_vec();
         // Protobuf merges messages that follow one another, so only one entry is copied at a time.

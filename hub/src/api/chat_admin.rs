@@ -12,6 +12,7 @@ use loop_hub_edge::gateway::{
     CallError, SiteCall, SiteError,
     chat_admin::{Audience, ChatAdmin, HeldBack},
 };
+use loop_hub_fleet::content::Content;
 use loop_net::io::Io;
 use loop_proto::{ids::ForumId, v1};
 use tokio::time::Instant;
@@ -24,6 +25,8 @@ pub struct HubChatAdmin {
     pub limits: Arc<Limits>,
     /// Sites, and forums' rows.
     pub sites: Sites,
+    /// Fetches the images of which logos are made.
+    pub content: Arc<Content>,
     /// This hub's address for browsers.
     pub base_url: String,
     /// The address in links that are sent to people.
@@ -66,6 +69,16 @@ impl ChatAdmin for HubChatAdmin {
 
     fn site(&self, request: v1::SiteRequest, by: Instant) -> BoxFuture<'_, Result<v1::SiteReply, SiteError>> {
         self.sites.serve(SiteCall { request, visitor: None, base_url: self.base_url.clone() }, by)
+    }
+
+    fn settings(
+        &self,
+        asked: v1::UpdateSettingsRequest,
+        by: Instant,
+    ) -> BoxFuture<'_, Result<v1::Settings, SiteError>> {
+        let request = v1::SiteRequest { site: asked.site, ..Default::default() };
+        let call = SiteCall { request, visitor: None, base_url: self.base_url.clone() };
+        self.sites.settings(call, asked.settings.unwrap_or_default(), &self.content, by)
     }
 
     fn remove_account(&self, user: u32) -> BoxFuture<'_, Result<(), SiteError>> {

@@ -85,8 +85,9 @@ impl Forums for HubGateway {
                 true => self.limits.read_of_peers(&call)?,
                 false => self.limits.read(&call)?,
             }
+            let until_rotation = self.until_rotation();
             let deadline = self.route(&mut call, within).await?;
-            self.calls.clone().follow(call, after, deadline).await
+            self.calls.clone().follow(call, after, deadline).await.map(until_rotation)
         })
     }
 
@@ -192,8 +193,9 @@ impl Forums for HubGateway {
                 true => self.limits.read_of_peers(&call)?,
                 false => self.limits.read(&call)?,
             }
+            let until_rotation = self.until_rotation();
             let deadline = self.route(&mut call, within).await?;
-            self.calls.clone().events(call, cursor, seat, deadline).await
+            self.calls.clone().events(call, cursor, seat, deadline).await.map(until_rotation)
         })
     }
 
@@ -234,6 +236,24 @@ impl Forums for HubGateway {
         within: Duration,
     ) -> BoxFuture<'_, Result<v1::SiteReply, SiteError>> {
         Box::pin(self.serve_site(call, Some(key), Instant::now() + within))
+    }
+
+    fn settings(
+        &self,
+        call: SiteCall,
+        change: v1::Settings,
+        within: Duration,
+    ) -> BoxFuture<'_, Result<v1::Settings, SiteError>> {
+        Box::pin(async move {
+            if let Some(visitor) = &call.visitor {
+                self.limits.settings(&change, visitor)?;
+            }
+            Sites(self.calls.clone()).settings(call, change, &self.content, Instant::now() + within).await
+        })
+    }
+
+    fn appearance(&self, name: &[u8], with_logo: bool) -> Option<v1::Appearance> {
+        Sites(self.calls.clone()).appearance(name, with_logo)
     }
 
     fn allows_weak_session(&self, call: &SiteCall) -> bool {

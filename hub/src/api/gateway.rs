@@ -3,7 +3,11 @@
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use futures::{future::BoxFuture, stream::BoxStream};
+use futures::{
+    StreamExt,
+    future::{BoxFuture, ready},
+    stream::BoxStream,
+};
 use loop_atomjump::Answer;
 use loop_hub_chat::{
     accounts::Accounts,
@@ -73,6 +77,18 @@ impl HubGateway {
         let deadline = Instant::now() + within;
         self.calls.route(call, deadline).await?;
         Ok(deadline)
+    }
+
+    /// Returns what ends a stream at its first item after a rotation, because it may have been opened with a pass that has ended.
+    ///
+    /// Call this before the request is routed. Clients open the stream again, and miss nothing.
+    pub(super) fn until_rotation<T: Send + 'static>(
+        &self,
+    ) -> impl FnOnce(BoxStream<'static, T>) -> BoxStream<'static, T> + use<T> {
+        let log = self.log.clone();
+        let rotations = move || log.read(|state| state.secrets().rotations);
+        let before = rotations();
+        move |stream| stream.take_while(move |_| ready(rotations() == before)).boxed()
     }
 
     /// Serves what somebody wants to see, and has the database show that.
@@ -161,8 +177,9 @@ impl Gateway for HubGateway {
     ) -> BoxFuture<'_, Result<BoxStream<'static, Change>, CallError>> {
         Box::pin(async move {
             self.limits.read(&call)?;
+            let until_rotation = self.until_rotation();
             let deadline = self.route(&mut call, within).await?;
-            self.calls.clone().watch(call, through, deadline).await
+            self.calls.clone().watch(call, through, deadline).await.map(until_rotation)
         })
     }
 
@@ -291,6 +308,10 @@ impl Gateway for HubGateway {
 
     fn has_sites(&self) -> bool {
         self.log.read(|state| state.sites().policy().is_some_and(|policy| policy.enabled))
+    }
+
+    fn is_sites_only(&self) -> bool {
+        self.log.read(|state| state.sites().policy().is_some_and(|policy| policy.sites_only))
     }
 
     fn exposure(&self) -> Exposure {

@@ -1,5 +1,7 @@
 //! The way back: a configuration as the options that lead to it. Secrets are masked.
 
+use loop_hub_options::all_options::{AddedOptions, AllOptions, Serve};
+use loop_net::secret::Secret;
 use loop_proto::time::millis;
 
 use super::{
@@ -76,13 +78,38 @@ impl HubConfig {
         }
     }
 
+    /// Returns the same as [`Self::to_options`], and the options that [`Options`] lacks.
+    #[doc(hidden)]
+    pub fn to_all_options(&self) -> AllOptions {
+        let added = AddedOptions {
+            serve: self.serve_choice(),
+            group_secrets_revoked: (!self.revoked_secrets().is_empty()).then(|| "***".into()),
+        };
+        AllOptions { released: self.to_options(), added }
+    }
+
     /// `--realtime` as the operator has set it; `None`: the policy for sites decides.
     pub(crate) fn realtime_choice(&self) -> Option<bool> {
         if !self.realtime.is_on {
             return Some(false);
         }
         // Only the shared options tell a given `true` from the default.
-        toml::from_str::<Options>(self.shared_options.expose()).ok()?.realtime.filter(|is_on| *is_on)
+        self.shared()?.realtime.filter(|is_on| *is_on)
+    }
+
+    /// Returns `--group-secrets-revoked`.
+    pub(crate) fn revoked_secrets(&self) -> Vec<Secret> {
+        let listed = self.shared().and_then(|shared| shared.added.group_secrets_revoked);
+        listed.unwrap_or_default().split_whitespace().map(|secret| secret.to_owned().into()).collect()
+    }
+
+    /// Returns `--serve`, if it is set.
+    pub(crate) fn serve_choice(&self) -> Option<Serve> {
+        self.shared()?.added.serve
+    }
+
+    fn shared(&self) -> Option<AllOptions> {
+        AllOptions::from_toml(self.shared_options.expose())
     }
 
     fn placement_options(&self) -> Options {

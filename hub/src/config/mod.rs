@@ -38,6 +38,8 @@ pub use loop_hub_chat::config::{
 };
 pub use loop_hub_consensus::config::{HubAddrs, has_addrs};
 pub use loop_hub_ops::acme::AcmeConfig;
+#[doc(hidden)]
+pub use loop_hub_options::all_options::{AllOptions, Serve};
 pub use loop_hub_projection::config::{ProjectionConfig, ProjectionEngine};
 pub use memory::{MemoryBudget, memory_limit};
 pub use options::{AssistAddresses, LogEngineKind, Options};
@@ -305,7 +307,17 @@ impl TryFrom<Options> for HubConfig {
     type Error = ConfigError;
 
     fn try_from(options: Options) -> Result<Self, ConfigError> {
-        let options = presets::expand(options)?;
+        Self::from_all_options(options.into())
+    }
+}
+
+impl HubConfig {
+    /// Validates all options, including those that [`Options`] lacks.
+    #[doc(hidden)]
+    pub fn from_all_options(mut all: AllOptions) -> Result<Self, ConfigError> {
+        all.released = presets::expand(all.released)?;
+        let shared_options = all.shared().to_toml().or_else(|error| invalid(error.to_string()))?.into();
+        let options = all.released;
         let insecure = options.insecure_plaintext.unwrap_or(false);
         let (hub_id, Listen { http, grpc, hubs, operators }, cluster) = read_group(&options, insecure)?;
         let memory = MemoryBudget::read(options.memory_mib)?;
@@ -313,7 +325,7 @@ impl TryFrom<Options> for HubConfig {
             hub_id,
             memory,
             anchor: AnchorConfig::read(&options)?,
-            shared_options: options.shared().to_toml().or_else(|error| invalid(error.to_string()))?.into(),
+            shared_options,
             is_self_contained: false,
             origin: origin(&options, &cluster[&hub_id.get()].http)?,
             scripts: ScriptsConfig::read(&options)?,
@@ -374,9 +386,7 @@ impl TryFrom<Options> for HubConfig {
         };
         config.validate()
     }
-}
 
-impl HubConfig {
     fn validate(self) -> Result<Self, ConfigError> {
         let (min, max) = self.election;
         let (flag, of_hubs) = match self.hub_listen {

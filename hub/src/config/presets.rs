@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 
 use loop_hub_consensus::config::is_authority;
+use loop_net::io::all_addresses;
 
 use super::{
     error::{ConfigError, invalid},
@@ -35,7 +36,7 @@ pub(super) fn expand(mut options: Options) -> Result<Options, ConfigError> {
 
 fn at_domain(options: Options, typed: &str) -> Result<Options, ConfigError> {
     let (name, port) = parse_domain(typed)?;
-    let everywhere = |port| SocketAddr::from(([0, 0, 0, 0], port));
+    let everywhere = |port| SocketAddr::new(all_addresses(), port);
     let http = options.http_listen.unwrap_or(everywhere(port.unwrap_or(HTTPS_PORT)));
     let grpc = options.grpc_listen.unwrap_or(everywhere(GRPC_PORT));
     let port = port.unwrap_or(HTTPS_PORT);
@@ -87,8 +88,8 @@ mod tests {
             let options = expand(standalone(typed)).unwrap();
             assert_eq!(options.cluster.unwrap(), "1=chat.example.org:9080/chat.example.org:443", "{typed}");
             assert_eq!(
-                (options.acme, options.http_listen.unwrap().to_string()),
-                (Some(true), "0.0.0.0:443".into())
+                (options.acme, options.http_listen),
+                (Some(true), Some(SocketAddr::new(all_addresses(), 443)))
             );
         }
         assert!(

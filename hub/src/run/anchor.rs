@@ -1,4 +1,6 @@
 //! The peer inside a hub. It is an ordinary peer, checked like any other, whose connection to its hub is a pipe in memory.
+//!
+//! The hub reads pages beside that pipe, by [`DirectReads`].
 
 use std::{io, net::SocketAddr, path::Path, sync::Arc, time::Duration};
 
@@ -11,9 +13,10 @@ use loop_hub_consensus::{
 use loop_hub_ops::health::Health;
 use loop_hub_recovery::{
     advice::{RECOVER, is_alone},
-    site_notes,
+    image_notes, site_notes,
 };
 use loop_net::{
+    direct_reads::DirectReads,
     io::{Acceptor, BoxedConnection},
     seldom::Seldom,
 };
@@ -77,6 +80,7 @@ pub struct Anchor {
     /// No other hub has what this one has.
     is_alone: bool,
     pipes: mpsc::Sender<BoxedConnection>,
+    direct_reads: DirectReads,
     shutdown: CancellationToken,
 }
 
@@ -88,6 +92,7 @@ impl Anchor {
         env: Environment,
         log: AgreedLog,
         health: Arc<Health>,
+        direct_reads: DirectReads,
         shutdown: CancellationToken,
     ) -> (Self, Pipes) {
         let (pipes, accepted) = mpsc::channel(CONNECTIONS_MAX);
@@ -116,6 +121,7 @@ impl Anchor {
                 health,
                 is_alone: is_alone(&hub.consensus()),
                 pipes,
+                direct_reads,
                 shutdown,
             },
             Pipes(accepted),
@@ -160,7 +166,11 @@ impl Anchor {
                 }
             };
             // Only now: a hub whose log is behind its anchor must not overwrite the notes.
-            let (ended, ()) = tokio::join!(serve, site_notes::keep(&self.log, dir, &stopped));
+            let (ended, (), ()) = tokio::join!(
+                serve,
+                site_notes::keep(&self.log, dir, &stopped),
+                image_notes::keep(&self.log, dir, &stopped)
+            );
             let Some(damage) = ended? else { return Ok(()) };
             let aside = set_aside(dir, "damaged")?.unwrap_or_default();
             tracing::error!(damage, aside = %aside.display(), "the anchor's database is damaged, and was put aside");
@@ -169,13 +179,15 @@ impl Anchor {
 
     /// Runs the peer until shutdown, or until it finds its database damaged.
     async fn serve(&self, config: Config) -> anyhow::Result<Option<String>> {
-        let (pipes, shutdown) = (self.pipes.clone(), self.shutdown.clone());
+        let pipes = self.pipes.clone();
+        let direct_reads = self.direct_reads.clone();
+        let shutdown = self.shutdown.clone();
         // On a thread of its own, so that SQLite never holds up Raft.
         let serve = move || {
             let runtime =
                 Builder::new_current_thread().max_blocking_threads(DISK_THREADS).enable_all().build()?;
             let ended = runtime.block_on(async {
-                loop_peer::serve_until_damaged(&config, piped_io(pipes), &shutdown).await
+                loop_peer::serve_anchor(config, piped_io(pipes), direct_reads, &shutdown).await
             });
             runtime.shutdown_timeout(Duration::from_millis(100));
             ended

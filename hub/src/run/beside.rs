@@ -1,8 +1,8 @@
-//! Finds the problems of services that a hub uses: its certificate for browsers, and its database.
+//! Finds the problems and notes about a hub's surroundings: its certificate for browsers, its database, and who can reach it.
 
 use std::sync::Arc;
 
-use loop_hub_ops::doctor::lifetime_left;
+use loop_hub_ops::{doctor::lifetime_left, health::Beside};
 use loop_hub_projection::Projection;
 use loop_net::{
     doctor::{Line, Verdict},
@@ -10,9 +10,15 @@ use loop_net::{
     tls::Https,
 };
 use loop_proto::{problems::Kind, v1};
+
+use loop_raft_store::{
+    adapter::StateReader,
+    machine::{Hosting, HubState},
+};
+use loop_realtime::Realtime;
 use metrics::gauge;
 
-use crate::config::HubConfig;
+use crate::config::{HubConfig, Serve};
 
 /// Returns the function that finds them.
 pub fn beside(
@@ -30,6 +36,33 @@ pub fn beside(
         let found = [(Kind::Certificate, https), (Kind::Projection, projection)];
         found.into_iter().filter_map(|(kind, text)| Some(kind.problem(text?).about(hub))).collect()
     }
+}
+
+const OPEN_TO_STRANGERS: &str = "anybody on the internet can open chats of their own on this server, and you have not chosen that: choose in \
+                                 the dashboard's set-up, or start the hub with `--serve own-sites` or `--serve anybody`";
+const CHOICE_WAITS: &str = "anybody on the internet can open chats of their own on this server, because `--serve` takes effect only once \
+                            all hubs are upgraded";
+const OPEN_REALTIME: &str = "this server is for your own sites, but `--realtime true` lets anybody relay Socket.IO messages through this hub";
+const BINARY_LOG: &str = "the projection's database writes every row to its binary log too, where erased data stays until that log \
+                          expires: grant its user SESSION_VARIABLES_ADMIN (MySQL) or BINLOG ADMIN (MariaDB), and restart this hub";
+
+/// Returns the function that finds what the operator should know, although nothing fails.
+pub fn notes(
+    config: &HubConfig,
+    state: StateReader,
+    projection: Option<Arc<Projection>>,
+    realtime: Arc<Realtime>,
+) -> Beside {
+    let is_public = config.origin.is_some() || !config.http_listen.ip().is_loopback();
+    let open = if config.serve_choice() == Some(Serve::OwnSites) { CHOICE_WAITS } else { OPEN_TO_STRANGERS };
+    Box::new(move || {
+        let hosting = state.read(HubState::hosting);
+        let is_open = is_public && hosting == Hosting::Unchosen;
+        let is_relaying = hosting == Hosting::OwnSites && realtime.is_open();
+        let is_logged = projection.as_ref().is_some_and(|projection| projection.fills_binary_log());
+        let notes = [(is_open, open), (is_relaying, OPEN_REALTIME), (is_logged, BINARY_LOG)];
+        notes.into_iter().filter(|(applies, _)| *applies).map(|(_, note)| note.to_owned()).collect()
+    })
 }
 
 /// What browsers have against the certificate that they are shown, or will have soon. Sets the gauge of its expiry.

@@ -1,10 +1,9 @@
 //! What a hub hears of Raft while it runs: who leads, and that it has ended.
 
 use loop_hub_consensus::raft::{HubRaftNode, watch_role};
-use openraft::async_runtime::watch::WatchReceiver;
+use loop_raft_store::raft_types::HubRaft;
+use openraft::{async_runtime::watch::WatchReceiver, errors::Fatal};
 use tokio::sync::watch;
-
-use crate::error::HubError;
 
 /// The hub that leads, as this one knows.
 pub fn follow_leader(raft: &HubRaftNode) -> watch::Receiver<Option<u64>> {
@@ -30,16 +29,16 @@ pub fn follow_leader(raft: &HubRaftNode) -> watch::Receiver<Option<u64>> {
 }
 
 /// Resolves when Raft has stopped by itself.
-pub async fn watch_raft(raft: &HubRaftNode) -> HubError {
+pub async fn watch_raft(raft: &HubRaftNode) -> Fatal<HubRaft> {
     let mut metrics = watch_role(raft);
     let mut has_ended = false;
     loop {
         if let Err(fatal) = raft.metrics().borrow_watched().running_state.clone() {
-            return HubError::Fatal(fatal.to_string());
+            return fatal;
         }
         // It says why before it ends, unless it has panicked.
         if has_ended {
-            return HubError::Fatal("its core has ended".into());
+            return Fatal::Panicked;
         }
         has_ended = metrics.changed().await.is_err();
     }

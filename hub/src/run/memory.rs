@@ -12,6 +12,7 @@ use loop_hub_fleet::mesh::Mesh;
 use tokio::{task::JoinHandle, time::Instant};
 
 use super::parts::Parts;
+use crate::config::MemoryBudget;
 
 /// Near a threshold, the pressure changes several times a second. So the hub logs a fall only when it has lasted this long.
 const FALL_LOGGED_AFTER: Duration = Duration::from_secs(60);
@@ -19,24 +20,31 @@ const FALL_LOGGED_AFTER: Duration = Duration::from_secs(60);
 /// Starts the task, unless the hub shares its process with others.
 pub(super) fn start(parts: &Parts) -> Option<JoinHandle<()>> {
     let measure = parts.env.memory_meter()?;
-    let budget_bytes = parts.config.memory.bytes();
     let cache = parts.windows.cache.clone();
-    Some(tokio::spawn(keep_budget(budget_bytes, measure, parts.log.clone(), parts.mesh.clone(), cache)))
+    Some(tokio::spawn(keep_budget(
+        parts.config.memory,
+        measure,
+        parts.log.clone(),
+        parts.mesh.clone(),
+        cache,
+    )))
 }
 
 async fn keep_budget(
-    budget_bytes: u64,
+    budget: MemoryBudget,
     measure: Arc<MemoryMeter>,
     log: AgreedLog,
     mesh: Mesh,
     cache: Arc<WindowCache>,
 ) {
+    let mut budget_bytes = budget.bytes();
     let mut own = Pressure::None;
     let mut logged = LoggedPressure { level: own, last_seen: Instant::now() };
     loop {
         let before = own;
         // A measurement fails while the process is out of files.
         if let Some(used) = measure() {
+            budget_bytes = budget.bytes_under(used.limit_bytes);
             own = own.next(used, budget_bytes);
         }
         let has_fallen = own < logged.level;

@@ -131,6 +131,12 @@ pub(super) async fn open(
         Box::new(Vec::new),
     );
     health.watch_services(beside(io, https, &config, projection.clone()));
+    health.watch_notes(super::beside::notes(
+        &config,
+        log.state().clone(),
+        projection.clone(),
+        mesh.realtime.clone(),
+    ));
     health.watch_admission(placement.clone(), content.clone());
     watch_resources(&health, &config, &env, windows.clone());
     let devices = mounts::directory(&config, &env.io, &mesh, &log, &shutdown);
@@ -277,7 +283,8 @@ impl Parts {
             calls: Arc::new(self.calls()),
             accounts: self.people.accounts.clone(),
             limits: self.limits.clone(),
-            uploads: Uploads::new(self.log.clone(), self.content.clone(), io.clone(), helper),
+            uploads: Uploads::new(self.log.clone(), self.content.clone(), io.clone(), helper)
+                .within(self.env.memory_meter()),
             plugins: Plugins {
                 peers: self.config.scripts.plugin_peers.clone(),
                 log: self.log.clone(),
@@ -373,6 +380,7 @@ impl Parts {
                 accounts: self.people.accounts.clone(),
                 limits: self.limits.clone(),
                 sites: self.sites(),
+                content: self.content.clone(),
                 base_url: self.config.public_base_url(),
                 public_url: self.config.public_url(),
                 devices: self.devices.clone(),

@@ -30,7 +30,8 @@ pub fn of_group(config: &HubConfig) -> io::Result<Option<(HubTls, GroupKey)>> {
         true => PlainText::Anywhere,
         false => PlainText::OnThisMachine,
     };
-    let tls = HubTls::new(&authority, before.as_ref(), plain_text)?;
+    let revoked = Vec::from_iter(config.revoked_secrets().iter().map(Authority::of));
+    let tls = HubTls::succeeding(&authority, before.as_ref(), &revoked, plain_text)?;
     Ok(Some((tls, authority.key())))
 }
 

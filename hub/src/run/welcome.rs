@@ -8,7 +8,7 @@ use std::{
 
 use loop_net::private_file;
 use loop_proto::hub_folder::{ADMIN_TOKEN_FILE, OPS_ADDRESS_FILE};
-use loop_raft_store::machine::HubState;
+use loop_raft_store::machine::{Hosting, HubState, level};
 use loop_realtime::Realtime;
 use tokio::time::sleep;
 
@@ -45,11 +45,15 @@ pub fn welcome(hub: &Parts, ports: &Ports) -> io::Result<Option<impl Future<Outp
     let mut text = format!(
         "Ready.\n\
          chat       {origin}/\n\
-         dashboard  {dashboard}/ (log in with the token in {dir}/{ADMIN_TOKEN_FILE})\n\
-         embed      <script src=\"{origin}/embed.js\" data-forum=\"my-site\" async></script>\n\
-         sites      {origin}/sites (a chat with an owner and moderators)\n\
+         dashboard  {dashboard}/ (log in with the token in {dir}/{ADMIN_TOKEN_FILE})\n"
+    );
+    let embed_anywhere =
+        format!("embed      <script src=\"{origin}/embed.js\" data-forum=\"my-site\" async></script>\n");
+    let sites_and_manage = format!(
+        "sites      {origin}/sites (a chat with an owner and moderators)\n\
          manage     hubctl --data-dir {dir} status\n"
     );
+    let is_choosing = config.serve_choice().is_some();
     let mut waiting = Some(format!("Visitors wait for a restore: hubctl --data-dir {dir} restore BACKUP\n"));
     let archive_advice = format!(
         "archive    hubctl --data-dir {dir} archive on (a peer and one key then bring this server back)\n"
@@ -59,7 +63,12 @@ pub fn welcome(hub: &Parts, ports: &Ports) -> io::Result<Option<impl Future<Outp
     Ok(Some(async move {
         loop {
             let report = admin.health.report();
-            if report.ready {
+            // Whoever sees "Ready." may rely on the choice. Hubs of an earlier release keep it from being made.
+            let awaits_choice = is_choosing
+                && admin
+                    .log
+                    .read(|state| state.hosting() == Hosting::Unchosen && state.level() >= level::MOVES);
+            if report.ready && !awaits_choice && !(is_choosing && admin.log.awaits_first_level()) {
                 break;
             }
             if let Some(line) = waiting.take_if(|_| report.quorum && report.awaits_restore) {
@@ -67,13 +76,21 @@ pub fn welcome(hub: &Parts, ports: &Ports) -> io::Result<Option<impl Future<Outp
             }
             sleep(CHECK_EVERY).await;
         }
+        let is_sites_only =
+            admin.log.read(|state| state.sites().policy().is_some_and(|policy| policy.sites_only));
+        text += if is_sites_only {
+            "embed      create a site in the dashboard, which then shows the line for your pages\n"
+        } else {
+            &embed_anywhere
+        };
+        text += &sites_and_manage;
         if !admin.log.read(HubState::has_archive) {
             text += &archive_advice;
         }
         text += &format!("Socket.IO  {}\n", socket_io(&admin.mesh.realtime));
         // A server that is in use prints no link, because its output often goes to a log that other people can read.
         if admin.log.read(is_unused) {
-            let made = admin.guard.login_links().make(&admin.io);
+            let made = admin.make_login_link();
             let minutes = made.valid_ms / 60_000;
             text += &format!(
                 "\nSet up this server in your browser. This link works once, within {minutes} minutes:\nlogin      {}\n",
@@ -101,7 +118,7 @@ pub fn socket_io(realtime: &Realtime) -> &'static str {
 }
 
 /// The address at which this machine reaches a socket of its own.
-fn reachable(bound: SocketAddr) -> SocketAddr {
+pub(super) fn reachable(bound: SocketAddr) -> SocketAddr {
     match bound {
         SocketAddr::V4(at) if at.ip().is_unspecified() => (Ipv4Addr::LOCALHOST, at.port()).into(),
         SocketAddr::V6(at) if at.ip().is_unspecified() => (Ipv6Addr::LOCALHOST, at.port()).into(),

@@ -187,7 +187,7 @@ async fn operators_see_all_in_a_browser_once_they_have_shown_the_token() {
 
     let entered = browse(&hub, "POST /login", "", &format!("token={SHOWN}")).await;
     let cookie = entered.lines().find_map(|line| line.strip_prefix("set-cookie: ")).expect("a session");
-    assert!(cookie.contains("; HttpOnly; SameSite=Strict") && !cookie.contains(SHOWN), "{cookie}");
+    assert!(cookie.contains("; HttpOnly; SameSite=Lax") && !cookie.contains(SHOWN), "{cookie}");
     let session = format!("Cookie: {}\r\n", cookie.split(';').next().unwrap());
     let page = browse(&hub, "GET /", &session, "").await;
     for part in ["default-src 'none'; script-src 'self'", "frame-ancestors 'none'", "<table id=\"peers\""] {

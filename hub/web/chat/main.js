@@ -22,13 +22,16 @@ import { attachments } from './view/attachments.js';
 import { composer } from './view/composer.js';
 import { focusField, showTitle, startFrame } from './view/frame.js';
 import { startIdentity } from './view/identity.js';
+import { startMentions } from './view/mentions.js';
 import { startModeration } from './view/moderation.js';
 import { startPanels } from './view/panels.js';
 import { drawPending } from './view/pending.js';
 import { startPointer } from './view/pointer.js';
+import { startSavedReplies } from './view/saved-replies.js';
 import { startSearch } from './view/search.js';
 import { startSettings } from './view/settings.js';
 import { startSupport } from './view/support.js';
+import { showTeaser } from './view/teaser.js';
 
 /** Whether something is on its way that no later page could send. */
 const isBusy = () => attachments.isBusy() || retried.size > 0 || hasUnstoredMessage();
@@ -44,7 +47,6 @@ function guardUnsent() {
 }
 
 async function start() {
-  startFrame();
   startActivity();
   if (page.options.has('widget')) {
     connectWidget();
@@ -52,6 +54,7 @@ async function start() {
   const brought = await failover.arrive();
   await account.checkPerson();
   composer.start(brought?.draft);
+  startMentions();
   focusField();
   await site.showPass();
   await site.signIn();
@@ -73,6 +76,7 @@ async function start() {
   reportSeen();
   drawPending();
   startSupport();
+  startSavedReplies();
   startIdentity();
   startActions();
   startPointer();
@@ -107,4 +111,9 @@ async function start() {
   });
 }
 
-start();
+startFrame();
+if (page.options.get('widget') === 'teaser') {
+  showTeaser();
+} else {
+  start();
+}

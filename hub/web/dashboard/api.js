@@ -1,4 +1,5 @@
 // Talks to the hub: single requests, repeated ones, and the stream of summaries.
+// All paths are relative, because a proxy may show the dashboard in a folder.
 
 /** @typedef {import('./types.js').Summary} Summary */
 
@@ -25,12 +26,31 @@ export class Refusal extends Error {
  * @param {string} path
  * @param {RequestInit} [options]
  */
-export async function ask(path, options) {
+async function send(path, options) {
   const answer = await fetch(path, { signal: AbortSignal.timeout(READ_TIMEOUT_MS), ...options }).catch((cause) => {
     throw new Error('The hub does not answer.', { cause });
   });
   if (!answer.ok) throw new Refusal(answer.status, (await answer.text()).trim());
-  return answer.json();
+  return answer;
+}
+
+/**
+ * @param {string} path
+ * @param {RequestInit} [options]
+ */
+export async function ask(path, options) {
+  return (await send(path, options)).json();
+}
+
+/**
+ * Orders a file, and waits for as long as the hub takes to make it.
+ * @param {string} path
+ */
+export async function orderFile(path) {
+  const answer = await send(path, { method: 'POST', headers: { 'content-type': 'application/json' }, body: '{}', signal: null });
+  return answer.blob().catch((cause) => {
+    throw new Error('The download has broken off. Try again.', { cause });
+  });
 }
 
 /**
@@ -106,7 +126,7 @@ export function followSummaries(onSummary, onLost) {
   async function reconnect() {
     const ended = stream;
     disconnect();
-    await ask('/api/summary').then(onSummary, onLost);
+    await ask('api/summary').then(onSummary, onLost);
     if (stream === ended) timer = window.setTimeout(connect, RECONNECT_MS);
   }
 
@@ -122,7 +142,7 @@ export function followSummaries(onSummary, onLost) {
     disconnect();
     if (document.hidden) return;
 
-    stream = new EventSource('/api/live');
+    stream = new EventSource('api/live');
     stream.onerror = reconnect;
     stream.onmessage = ({ data }) => {
       expectMessage();

@@ -1,5 +1,6 @@
 // Draws one measure of the last hour as a line with axes. The pointer or the arrow keys read out single values.
 import { h } from '../chat/view/dom.js';
+import { figure } from './words.js';
 
 /**
  * @typedef {{ at: number, value: number }} Point
@@ -10,9 +11,9 @@ import { h } from '../chat/view/dom.js';
 const HOUR_MS = 3_600_000;
 const TICK_MS = HOUR_MS / 3;
 const HEIGHT = 132;
-const MARGIN = { top: 8, right: 6, bottom: 22, left: 36 };
+const MARGIN = { top: 8, right: 6, bottom: 22, left: 48 };
 
-const digits = new Intl.NumberFormat(undefined, { maximumSignificantDigits: 3, notation: 'compact' });
+const digits = new Intl.NumberFormat(undefined, { maximumSignificantDigits: 3 });
 const clock = new Intl.DateTimeFormat(undefined, { timeStyle: 'short' });
 
 /**
@@ -56,7 +57,7 @@ export function describe(points, unit) {
   if (!points.length) return 'Nothing measured in the last hour';
   const values = points.map((point) => point.value);
   const average = values.reduce((sum, value) => sum + value) / values.length;
-  return `Average ${digits.format(average)}${unit}, highest ${digits.format(Math.max(...values))}${unit}`;
+  return `Average ${figure(average, unit)}, highest ${figure(Math.max(...values), unit)}`;
 }
 
 /**
@@ -123,7 +124,7 @@ export function createChart({ field, title, unit = '', isWhole }) {
     plot.replaceChildren(...drawPlot(series, { width: frame.clientWidth, ticks, marked }));
 
     const time = marked ? ` at ${new Date(marked.at).toLocaleTimeString()}` : '';
-    readout.replaceChildren(h('b', {}, marked ? digits.format(marked.value) + unit : '–'), time);
+    readout.replaceChildren(h('b', {}, marked ? figure(marked.value, unit) : '–'), time);
     words.textContent = describe(points, unit);
 
     slider.hidden = !marked;

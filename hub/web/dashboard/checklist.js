@@ -4,10 +4,12 @@
  * The hub cannot know whether the snippet was copied or a test mail was sent, so the browser remembers these.
  * @param {import('./types.js').Summary} summary
  * @param {{ snippet: boolean, mail: boolean }} remembered
+ * @param {boolean} hasChosen The operator has chosen whose chats the server hosts.
  * @returns {{ name: string, isDone: boolean }[]}
  */
-export function stepsOf({ overview, archive, outbox }, remembered) {
+export function stepsOf({ overview, archive, outbox }, remembered, hasChosen) {
   const steps = [
+    { name: 'hosting', isDone: hasChosen },
     { name: 'site', isDone: overview.sites > 0 },
     { name: 'snippet', isDone: overview.sites > 0 && remembered.snippet },
     { name: 'archive', isDone: archive.on },

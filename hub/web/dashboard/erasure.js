@@ -23,7 +23,7 @@ let steps = 0;
  */
 async function ask(action) {
   const body = JSON.stringify({ forum: 'erase_message' in action ? forum.value : '', action });
-  const answer = await fetch('/api/erasure', { method: 'POST', headers: { 'content-type': 'application/json' }, body });
+  const answer = await fetch('api/erasure', { method: 'POST', headers: { 'content-type': 'application/json' }, body });
   if (!answer.ok) {
     throw new Error((await answer.text()).trim() || `The hub answers ${answer.status}.`);
   }

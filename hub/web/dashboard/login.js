@@ -3,7 +3,7 @@
 function submitCode() {
   const code = location.hash.slice(1);
   // This page also stands in for the dashboard, whose fragments name screens.
-  if (location.pathname !== '/login' || !code) return;
+  if (!location.pathname.endsWith('/login') || !code) return;
   history.replaceState(null, '', location.pathname);
 
   const field = /** @type {HTMLInputElement} */ (document.getElementById('code'));

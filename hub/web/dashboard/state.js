@@ -1,6 +1,6 @@
 // Holds what all screens share: the newest summary, and the titles of forums.
 import { ask } from './api.js';
-import { isolated, peerName } from './words.js';
+import { forumName, peerName } from './words.js';
 
 /**
  * @typedef {import('./types.js').Summary} Summary
@@ -44,7 +44,7 @@ const wanted = [];
 
 async function loadTitles() {
   const forums = wanted.splice(0);
-  const found = await ask(`/api/titles?forums=${forums}`).catch(() => null);
+  const found = await ask(`api/titles?forums=${forums}`).catch(() => null);
   if (!found) return;
   for (const forum of forums) titles.set(forum, found[forum] ?? '');
   changed();
@@ -60,6 +60,5 @@ export function titleOf(forum) {
     if (!wanted.length) queueMicrotask(loadTitles);
     wanted.push(forum);
   }
-  const title = titles.get(forum);
-  return title ? isolated(title) : `Forum ${forum}`;
+  return forumName(forum, titles.get(forum));
 }

@@ -31,6 +31,28 @@ export function size(bytes) {
   return `${unit && bytes < 10 ? bytes.toFixed(1) : Math.round(bytes)} ${units[unit]}`;
 }
 
+/**
+ * Returns a measured value as a person would say it.
+ * @param {number} value
+ * @param {string} unit It begins with a blank, or is empty.
+ */
+export function figure(value, unit) {
+  if (unit === ' ms' && value >= 1000) return figure(value / 1000, ' s');
+  if (value > 0 && value < 0.1) return `below ${(0.1).toLocaleString()}${unit}`;
+  return value.toLocaleString(undefined, { maximumFractionDigits: value < 10 ? 1 : 0 }) + unit;
+}
+
+/**
+ * Names a forum. Its hub knows a visitor's forum at a desk only by the site's name and a hash.
+ * @param {number} forum
+ * @param {string} [title]
+ */
+export function forumName(forum, title) {
+  if (!title) return `Forum ${forum}`;
+  const desk = /^(.*) \/~\w+$/s.exec(title)?.[1];
+  return desk ? `${isolated(desk)}, conversation ${forum}` : isolated(title.replace(/ \/chat$/, ''));
+}
+
 /** @param {number} ms */
 export function duration(ms) {
   const seconds = Math.round(ms / 1000);

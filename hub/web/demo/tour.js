@@ -107,6 +107,9 @@ export class Tour {
     opened?.body.append(this.#refusal);
     this.#page.onOpen(id);
     this.#draw();
+    // On a phone the list scrolls by itself, and shows little more than one step.
+    const list = byId('tour');
+    list.scrollTop += (opened?.item ?? list).getBoundingClientRect().top - list.getBoundingClientRect().top - 8;
     return opened?.opener;
   }
 

@@ -12,6 +12,7 @@
  *   mail: { available: boolean, email: string, confirmed: boolean, refused: boolean, topics: Topics | null }, sendsMail: boolean, device?: import('./push.js').Device,
  *   reply_to: { email: string, confirmed: boolean, refused: boolean } | null,
  *   confinement?: { members_only: boolean }, counts?: Counts }} Site
+ * @typedef {Record<string, any>} AllSettings This is `Settings` of `sites.proto`, whose fields `fields.js` describes.
  * @typedef {Record<string, boolean>} Topics
  * @typedef {{ id: number, url: string, topics: Topics, format: string, secret: string, waiting: number, failed: number, off: boolean }} Webhook
  * @typedef {{ at_s: number, id: string, type: string, delivered: boolean, outcome: string }} Delivery
@@ -143,6 +144,30 @@ export async function call(method, route, body) {
  * @returns {Promise<any>} A `SiteReply`.
  */
 export const ask = (site, action, forum = '') => call('POST', 'site', { site, forum, action });
+
+/**
+ * @param {string} site
+ * @returns {Promise<AllSettings>}
+ */
+export const fetchSettings = (site) => call('GET', `settings?site=${site}`);
+
+/**
+ * Changes only the settings that `settings` has, and resolves with all of them.
+ * @param {string} site
+ * @param {AllSettings} settings
+ * @returns {Promise<AllSettings>}
+ */
+export const changeSettings = (site, settings) => call('PATCH', 'settings', { site, settings });
+
+/**
+ * Resolves with the image's URL.
+ * @param {Blob} image
+ * @returns {Promise<string>}
+ */
+export async function uploadImage(image) {
+  // A large file on a slow line takes longer than other requests may.
+  return JSON.parse(await post('api/v1/images', { headers: { 'loop-session': session }, body: image, signal: null })).url;
+}
 
 /**
  * The items of a list's pages, as far as they are wanted, with the last page's reply.

@@ -44,7 +44,7 @@ export async function confinementForm(site) {
   const exposure = await askExposure();
   const [confined, members] = [checkbox(false), checkbox(false)];
   const state = h('p', { role: 'status', id: 'confinement' });
-  const form = h('form', {}, state, field('confine', confined), field('members-only', members), hint(text('members-hint')), submit('set'));
+  const form = h('form', { name: 'confinement' }, state, field('confine', confined), field('members-only', members), hint(text('members-hint')), submit('set'));
   members.onchange = () => { confined.checked ||= members.checked; };
   confined.onchange = () => { members.checked &&= confined.checked; };
 
@@ -66,6 +66,12 @@ export async function confinementForm(site) {
   let before = await show({ show_confinement: {} });
   [confined.checked, members.checked] = [before.confined, before.members_only];
   return onSubmit(form, async () => {
+    // Somebody else may have changed the box that was not touched here.
+    const now = await show({ show_confinement: {} });
+    members.checked = members.checked === before.members_only ? now.members_only && (confined.checked || !before.confined) : members.checked;
+    confined.checked = members.checked || (confined.checked === before.confined ? now.confined : confined.checked);
+    before = now;
+
     const aboutVolunteers = exposure.new_messages ? 'open-to-volunteers-question' : 'store-on-volunteers-question';
     const question = before.members_only && !members.checked ? 'open-to-all-question' : before.confined && !confined.checked && aboutVolunteers;
     if (question && !window.confirm(text(question))) {

@@ -29,7 +29,7 @@ const NO_MESSAGES = 2 ** 31;
 function chatFrame(site, conversation, { found_message_id: found, pictures }) {
   const { id, forum, user_id: visitor, guest_id: guest = 0 } = conversation;
   /** @type {Frame} */
-  const frame = h('iframe', { src: `${chatAddress(forum)}&lang=${language}${found ? `&mid=${found}` : ''}` });
+  const frame = h('iframe', { src: `${chatAddress(forum)}&theme=auto&lang=${language}${found ? `&mid=${found}` : ''}` });
   Object.assign(frame.dataset, { conversation: id, visitor, guest, kind: site.desk ? 'desk' : 'private' });
   frame.envelope = { site: site.id, conversation: id, forum, name: nameOf(conversation), author: outbox.author };
   frame.pictures = pictures;

@@ -3,6 +3,7 @@
 import { h, inputById } from '../chat/view/dom.js';
 import { ask } from './api.js';
 import { text } from './texts.js';
+import { hasUnsaved, markEdited } from './unsaved.js';
 
 /**
  * Runs an action, and shows the sentence with which it resolves or fails.
@@ -11,7 +12,9 @@ import { text } from './texts.js';
 export async function attempt(action) {
   const said = inputById('said');
   try {
-    Object.assign(said, { textContent: await action() ?? '', className: '' });
+    const sentence = await action() ?? '';
+    const others = sentence === text('saved') && hasUnsaved() ? ` ${text('others-unsaved')}` : '';
+    Object.assign(said, { textContent: sentence + others, className: '' });
   } catch (error) {
     Object.assign(said, { textContent: error instanceof Error ? error.message : String(error), className: 'error' });
   }
@@ -50,12 +53,29 @@ export const danger = (label, question, action) => button(label, async () => (wi
 
 /**
  * @param {HTMLElement} form
- * @param {() => Promise<string | void>} action
+ * @param {() => Promise<string | void>} action It resolves with an empty text if the person has decided against it.
  */
 export function onSubmit(form, action) {
+  async function save() {
+    const wasEdited = form.hasAttribute('data-edited');
+    // The action may draw the panel again, which must not bring this form back.
+    markEdited(form, false);
+    let isSaved = false;
+    try {
+      const sentence = await action();
+      isSaved = sentence !== '';
+      return sentence;
+    } finally {
+      if (wasEdited && !isSaved) {
+        markEdited(form, true);
+      }
+    }
+  }
+
+  form.addEventListener('input', () => markEdited(form, true));
   form.onsubmit = (event) => {
     event.preventDefault();
-    once(form, action);
+    once(form, save);
   };
   return form;
 }
@@ -76,13 +96,16 @@ export const checkbox = (checked) => h('input', { type: 'checkbox', checked });
 export const field = (name, control) => h('label', {}, ...(control.type === 'checkbox' ? [control, text(name)] : [text(name), control]));
 
 /** @param {string} [name] Of its text. */
-export const submit = (name = 'save') => h('p', {}, h('button', {}, text(name)));
+export const submit = (name = 'save') => line(h('button', {}, text(name)), unsavedMark());
+
+/** Returns the words that show while a form is edited. */
+export const unsavedMark = () => h('span', { className: 'unsaved' }, text('unsaved'));
 
 /**
- * @param {string} name Of its heading's text.
+ * @param {string} name Of its heading's text. It is empty if the panel's heading says the same.
  * @param {...(Node | string)} children
  */
-export const card = (name, ...children) => h('section', { className: 'card' }, h('h2', {}, text(name)), ...children);
+export const card = (name, ...children) => h('section', { className: 'card' }, name && h('h2', {}, text(name)), ...children);
 
 /**
  * A list that loads page by page.

@@ -1,38 +1,23 @@
-// The line for a site's pages, and a preview in which the real widget runs.
+// The line for a site's pages.
 
 import { h } from '../chat/view/dom.js';
 import { link } from '../chat/view/parts.js';
 import { chatAddress } from './api.js';
 import { button, card, checkbox, field, hint, line } from './dom.js';
 import { sharingCards } from './sharing.js';
-import { language, text } from './texts.js';
-
-const COLOR = '#0b62d6';
-const PLACES = ['bottom-right', 'bottom-left', 'top-right', 'top-left', 'inline'];
+import { text } from './texts.js';
 
 /**
- * A page of its own, because the widget goes into the corner of the page that it is in.
- * @param {string} markup
+ * Returns the line with its choices. The site's appearance is not in it, so that a change needs no new line.
+ * @param {import('./api.js').Site} site
  */
-const previewPage = (markup) => `<!doctype html><html lang="${language}"><title>${text('preview')}</title><link rel="stylesheet" href="front/site.css">
-  <main><h1>${text('your-page')}</h1>${markup.replace(/ src="[^"]*"/, ' src="embed.js"')}</main>`;
-
-/** @type {import('./api.js').Panel} */
-export async function embed(site) {
-  const code = h('textarea', { id: 'line', className: 'code', rows: 5, readOnly: true, ariaLabel: text('your-line') });
-  const preview = h('iframe', { title: text('preview'), className: 'preview' });
-  const [color, perPage] = [h('input', { type: 'color', value: COLOR }), checkbox(false)];
-  const place = h('select', {}, ...PLACES.map((value) => new Option(text(value), value)));
+export function embedLine(site) {
+  const code = h('textarea', { id: 'line', className: 'code', rows: 4, readOnly: true, ariaLabel: text('your-line') });
+  const [inline, perPage] = [checkbox(false), checkbox(false)];
 
   function draw() {
-    const isInline = place.value === 'inline';
-    const looks = [
-      color.value !== COLOR && ` data-color="${color.value}"`,
-      isInline ? ' data-target="#chat"' : place.value !== PLACES[0] && ` data-position="${place.value}"`,
-    ].filter(Boolean).join('');
-    const markup = (/** @type {string} */ more) => (isInline ? '<div id="chat"></div>\n' : '') + site.embed.replace(/ async><\/script>$/, (end) => looks + more + end);
-    code.value = markup(perPage.checked ? ' data-per-page="normalized"' : '');
-    preview.srcdoc = previewPage(markup(''));
+    const more = (inline.checked ? ' data-target="#chat"' : '') + (perPage.checked ? ' data-per-page="normalized"' : '');
+    code.value = (inline.checked ? '<div id="chat"></div>\n' : '') + site.embed.replace(/ async><\/script>$/, (end) => more + end);
   }
 
   const copy = button(text('copy'), async () => {
@@ -40,13 +25,16 @@ export async function embed(site) {
     await navigator.clipboard?.writeText(code.value);
     return text(navigator.clipboard ? 'copied' : 'selected');
   }, '');
-  const looks = h('div', { className: 'columns', onchange: draw }, field('color', color), field('place', place));
-  perPage.onchange = draw;
+  inline.onchange = perPage.onchange = draw;
   draw();
-  return [
-    card('your-line', h('p', {}, text('embed-hint')), code, line(copy, link(chatAddress(`${site.id}/chat`), text('open-chat'))),
-      ...(site.desk ? [] : [field('per-page', perPage), hint(text('per-page-hint')), hint(text('prefix-hint', `${site.id}/`))])),
-    card('preview', looks, preview),
-    ...await sharingCards(site),
-  ];
+  return {
+    basics: [h('p', {}, text('embed-hint')), code, line(copy, link(chatAddress(`${site.id}/chat`), text('open-chat'))), field('inline', inline)],
+    forPublicChat: [field('per-page', perPage), hint(text('per-page-hint')), hint(text('prefix-hint', `${site.id}/`))],
+  };
+}
+
+/** @type {import('./api.js').Panel} */
+export async function embed(site) {
+  const { basics, forPublicChat } = embedLine(site);
+  return [card('your-line', ...basics, ...(site.desk ? [] : forPublicChat)), ...await sharingCards(site)];
 }

@@ -1,7 +1,7 @@
 // Saves a whole site as one JSON file.
 
 import { saveFile } from '../chat/view/dom.js';
-import { ask, collect } from './api.js';
+import { ask, collect, fetchSettings } from './api.js';
 import { text } from './texts.js';
 
 /** @param {import('./api.js').Site} site */
@@ -20,6 +20,7 @@ export async function exportSite(site) {
   const { id, desk, settings, support, staff, bots } = site;
   const all = {
     id, desk, settings, support, staff, bots,
+    all_settings: await fetchSettings(id),
     forums: [...forums].map(([name, messages]) => ({ name, messages })),
     conversations: [...await list('conversations'), ...await list('conversations', { done: true })],
     inbox: await list('inbox'),

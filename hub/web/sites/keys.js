@@ -5,6 +5,9 @@ import { stepOf } from '../chat/view/dom.js';
 /** @type {Record<string, number | undefined>} These keys move through a list, as in mail apps. */
 export const LIST_STEPS = { ArrowDown: 1, j: 1, ArrowUp: -1, k: -1, PageDown: 10, PageUp: -10 };
 
+/** @param {string} key The navigation is a column on a wide screen, and a row on a phone. */
+export const anyArrow = (key) => ({ ArrowDown: 1, ArrowUp: -1 })[key] ?? stepOf(key);
+
 /** @param {KeyboardEvent} event */
 export const isPlainKey = (event) => !(event.ctrlKey || event.metaKey || event.altKey || event.isComposing || event.defaultPrevented);
 

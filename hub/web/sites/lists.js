@@ -18,8 +18,8 @@ export async function forums(site, redraw) {
     ...(isOwner && !name.startsWith(`${site.id}/`) ? [line(button(text('move-out'), () => move('remove_forum', name)))] : []),
   ]);
   const input = h('input', { required: true, ariaLabel: text('move-name') });
-  const add = onSubmit(h('form', {}, hint(text('move-hint')), line(input, h('button', {}, text('move')))), () => move('add_forum', input.value.trim()));
-  return [card('forums', ...list), ...(isOwner ? [card('move-title', add)] : [])];
+  const add = onSubmit(h('form', { name: 'move' }, hint(text('move-hint')), line(input, h('button', {}, text('move')))), () => move('add_forum', input.value.trim()));
+  return [card('', ...list), ...(isOwner ? [card('move-title', add)] : [])];
 }
 
 /** @type {Panel} */
@@ -30,7 +30,7 @@ export async function members(site, redraw) {
     line(danger(text('remove'), () => text('remove-member-question', isolated(nameOf(member))),
       () => ask(site.id, { remove_member: { user_id: member.user_id } }).then(redraw))),
   ];
-  return [card('members', hint(text('members-hint')), ...await paged(site.id, 'members', text('members-empty'), render))];
+  return [card('', hint(text('members-hint')), ...await paged(site.id, 'members', text('members-empty'), render))];
 }
 
 /** @type {Panel} */
@@ -49,5 +49,5 @@ export async function log(site) {
     hint(`${when(event.at_s)} · ${event.actor}`),
     h('p', { className: 'text' }, h('code', {}, event.action), ' ', h('bdi', {}, event.detail)),
   ]);
-  return [card('log', hint(text('log-hint')), ...list)];
+  return [card('', hint(text('log-hint')), ...list)];
 }

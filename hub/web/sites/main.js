@@ -2,30 +2,34 @@
 
 import { h, inputById } from '../chat/view/dom.js';
 import { alertChoices, alertOfNews, waitingIn } from './alerts.js';
-import { adoptSession, ask, collect, failed, script, tellChats } from './api.js';
+import { adoptSession, ask, collect, failed, fetchSettings, script, tellChats } from './api.js';
+import { appearance } from './appearance.js';
 import { showLapsed, showUnsent } from './banners.js';
+import { checklist, stepsLeft } from './checklist.js';
 import { attempt, button, onSubmit } from './dom.js';
 import { embed } from './embed.js';
 import { failover } from './failover.js';
+import { takeHandover } from './handover.js';
 import { Inbox } from './inbox.js';
-import { moveByKeys, setTabStop } from './keys.js';
 import { bans, forums, log, members } from './lists.js';
 import { live } from './live.js';
+import { badge, drawTabs, panelsOf, showCount } from './navigation.js';
 import { notifications, warnings } from './notifications.js';
 import { outbox } from './outbox.js';
-import { fetchProfile, nameForm } from './profile.js';
+import { fetchProfile, hasOwnPassword, nameForm, noteOwnPassword } from './profile.js';
 import { forgetDevice, lapsed, ownDevice } from './push.js';
+import { replies } from './replies.js';
 import { settings } from './settings.js';
 import { forgetDrafts } from './storage.js';
 import { bots, team } from './team.js';
 import { language, text } from './texts.js';
+import { hasUnsaved, isSaving, mayDiscard, replacePanel, unsavedPanel } from './unsaved.js';
 
 /** @typedef {import('./api.js').Site} Site */
 
 const NEW = 'new';
 /** @type {Record<string, import('./api.js').Panel>} */
-const PANELS = { forums, members, bans, embed, notifications, settings, team, bots, log };
-const FOR_OWNERS = ['members', 'settings', 'team', 'bots', 'log'];
+const PANELS = { forums, members, bans, replies, appearance, embed, notifications, settings, team, bots, log };
 
 let [shownSite, panel] = ['', ''];
 let [draws, looks] = [0, 0];
@@ -35,19 +39,16 @@ let inbox = null;
 let pictures = [];
 /** The last drawing of the page has not finished, perhaps because the hub was away. */
 let isOutdated = true;
-/** Somebody has typed into a panel's form, which would be empty on another hub. */
-let isEditing = false;
+/** @type {import('./handover.js').Credentials | null} The dashboard has passed these on. */
+let handedOver = null;
 
-const mayLeave = () => inbox?.mayLeave() ?? true;
+const mayLeave = () => (inbox?.mayLeave() ?? true) && mayDiscard();
 
 /** @param {Record<string, unknown>} parts By their ids: whether each is shown. */
 const show = (parts) => Object.entries(parts).forEach(([id, isShown]) => { inputById(id).hidden = !isShown; });
 
 /** The site and the token of the invitation whose link has led here. */
 const invitation = () => /^#join=(\w+)\.(\w+)/.exec(window.location.hash)?.slice(1);
-
-/** @param {number} count */
-const badge = (count) => (count ? [' ', h('span', { className: 'count' }, String(count))] : []);
 
 /** @param {Site[]} sites */
 function showElsewhere(sites) {
@@ -69,7 +70,7 @@ function showCounts(sites) {
   const site = sites.find(({ id }) => id === shownSite);
   const total = sites.reduce((sum, one) => sum + waitingIn(one), 0);
   document.title = `${total ? `(${total}) ` : ''}${site?.settings.name ?? text('title')}`;
-  inputById('tabs').firstElementChild?.replaceChildren(text('inbox'), ...badge(site ? waitingIn(site) : 0));
+  showCount('inbox', site ? waitingIn(site) : 0);
   showElsewhere(sites.filter((one) => one !== site && waitingIn(one)));
   if (site?.counts) {
     inbox?.showCounts(site.counts);
@@ -94,36 +95,47 @@ async function refreshCounts() {
 
 /** @param {import('./profile.js').Profile} profile */
 function showProfile(profile) {
-  const saved = async () => showProfile(await fetchProfile());
+  // Drawing the inbox again would close its conversation.
+  const saved = async () => (inbox ? showProfile(await fetchProfile()) : draw());
   inputById('who').textContent = profile.name || profile.email;
   inputById('own-address').textContent = profile.email;
   inputById('own-name').replaceChildren(nameForm(profile, saved));
-  inputById('nameless').replaceChildren(...(inbox && !profile.name ? [h('span', {}, text('nameless')), nameForm(profile, saved)] : []));
   const count = document.querySelectorAll('#notices .warning:not(:empty)').length;
   inputById('notices').firstElementChild?.replaceChildren(`${text('notices')} (${count})`);
   show({ notices: count });
 }
 
-/** @param {string[]} names */
-function drawTabs(names) {
-  const bar = inputById('tabs');
-  const hadFocus = bar.contains(document.activeElement);
-  bar.replaceChildren(...names.map((name) => Object.assign(button(text(name), async () => {
-    if (mayLeave()) {
-      panel = name;
-      await draw();
-    }
-  }, ''), { ariaCurrent: name === panel ? 'page' : null })));
-  setTabStop(bar, bar.children[names.indexOf(panel)]);
-  if (hadFocus) {
-    /** @type {HTMLElement | undefined} */ (bar.children[names.indexOf(panel)])?.focus();
+/** @param {string} name */
+async function openPanel(name) {
+  if (mayLeave()) {
+    panel = name;
+    await draw();
+    window.scrollTo(0, 0);
   }
+}
+
+/**
+ * Returns what the checklist is about. The rest of the page works without the site's settings.
+ * @param {Site} site
+ * @param {import('./profile.js').Profile} profile
+ */
+async function standingOf(site, profile) {
+  const stored = await fetchSettings(site.id).catch(() => null);
+  return { site, profile, hasOwnLook: Boolean(stored?.color || stored?.logo || stored?.button_text) };
+}
+
+/** @param {import('./checklist.js').Standing} standing */
+function contentOf(standing) {
+  if (panel !== 'setup') {
+    return PANELS[panel]?.(standing.site, draw) ?? [];
+  }
+  const isTheirs = handedOver?.email.toLowerCase() === standing.profile.email && !hasOwnPassword(standing.profile.email);
+  return checklist(standing, { redraw: draw, open: openPanel, handedOver: (isTheirs && handedOver?.password) || '' });
 }
 
 async function draw() {
   const number = ++draws;
   isOutdated = true;
-  isEditing = false;
   if (adoptSession()) {
     // Waiting answers are not sent until the page knows whose session this is.
     outbox.author = 0;
@@ -137,11 +149,11 @@ async function draw() {
   const site = shown && { ...shown.sites[0], sendsMail: listed.sends_mail, device: devices[sites.findIndex((one) => one.id === id)] };
   // Somebody else's session may have lapsed here without a log-out.
   await (email && forgetDevice((other) => !sites.some((one) => one.id === other)));
-  // A desk's forums are its conversations.
-  const names = ['inbox', ...Object.keys(PANELS)].filter((name) => (site?.role === 'owner' || !FOR_OWNERS.includes(name)) && !(site?.desk && name === 'forums'))
-    .filter((name) => name !== 'members' || site?.confinement?.members_only);
-  panel = names.includes(panel) ? panel : site && !site.forums && !site.inbox && !place ? 'embed' : 'inbox';
-  const content = site && panel !== 'inbox' ? await PANELS[panel](site, draw) : [];
+  const names = panelsOf(site);
+  const isNewSite = site && !site.forums && !site.inbox && !place;
+  panel = unsavedPanel(profile.user, id) || (names.includes(panel) ? panel : isNewSite ? 'setup' : 'inbox');
+  const standing = site && await standingOf(site, profile);
+  const content = standing ? await contentOf(standing) : [];
   const notices = site && panel === 'inbox' ? await warnings(site, draw) : [];
   if (number !== draws) {
     return;
@@ -158,9 +170,11 @@ async function draw() {
   showProfile(profile);
   inputById('site').replaceChildren(...sites.map((one) => new Option(one.settings.name, one.id)), new Option(`${text('new-site')}…`, NEW));
   inputById('site').value = id || NEW;
-  drawTabs(names);
+  inputById('heading').textContent = text(site ? panel : 'title');
+  drawTabs(names, panel, openPanel);
+  showCount('setup', standing ? stepsLeft(standing) : 0);
   showCounts(sites);
-  inputById('panel').replaceChildren(...(inbox ? [inbox.element] : content));
+  replacePanel(inputById('panel'), inbox ? [inbox.element] : content, { user: profile.user, site: id, panel });
   live.follow(id);
   await inbox?.refresh();
 }
@@ -189,15 +203,27 @@ async function enter(wantedPanel = '') {
   return joined.role === 'owner' ? text('own-invitation') : text('joined', joined.settings.name);
 }
 
-onSubmit(inputById('login'), async () => {
-  const address = inputById('email').value.trim();
-  const answer = await script('confirm.php', { 'email-opt': address, 'pd': inputById('password').value, 'lang': language, 'leave_guest': '1' });
+/**
+ * Resolves with whether this has made a new account.
+ * @param {import('./handover.js').Credentials} credentials
+ */
+async function logIn({ email, password }) {
+  const answer = await script('confirm.php', { 'email-opt': email, 'pd': password, 'lang': language, 'leave_guest': '1' });
   if (!/LOGGED_IN|NEW_USER,/.test(answer)) {
     throw new Error(text('short-password', 8));
   }
-  inputById('password').value = '';
   tellChats();
-  return `${answer.includes('NEW_USER') ? text('new-account', address) : ''} ${await enter()}`.trim();
+  return answer.includes('NEW_USER');
+}
+
+onSubmit(inputById('login'), async () => {
+  const email = inputById('email').value.trim();
+  const isNew = await logIn({ email, password: inputById('password').value });
+  inputById('password').value = '';
+  if (isNew) {
+    noteOwnPassword(email);
+  }
+  return `${isNew ? text('new-account', email) : ''} ${await enter()}`.trim();
 });
 inputById('forgot').onclick = () => attempt(async () => {
   if (!inputById('email').reportValidity()) {
@@ -206,7 +232,7 @@ inputById('forgot').onclick = () => attempt(async () => {
   return JSON.parse((await script('clear-pass-phone.php', { email: inputById('email').value.trim(), lang: language })).replace(/^\((.*)\)$/s, '$1'));
 });
 inputById('logout').onclick = () => attempt(async () => {
-  if (!(outbox.isEmpty() ? mayLeave() : window.confirm(text('unsent-question')))) {
+  if (!(outbox.isEmpty() ? mayLeave() : window.confirm(text('unsent-question')) && mayDiscard())) {
     return;
   }
   await script('logout.php', {});
@@ -236,10 +262,9 @@ window.addEventListener('keydown', (event) => {
 });
 // The conversation's frame passes Escape on.
 window.addEventListener('message', ({ origin, data }) => origin === window.location.origin && data?.close && attempt(async () => inbox?.close()));
-moveByKeys(inputById('tabs'));
 // On a phone, the notices are folded into one line.
 const wide = window.matchMedia('(min-width: 48.01rem) and (min-height: 30.01rem)');
-const foldNotices = () => inputById('notices').toggleAttribute('open', wide.matches || inputById('nameless').matches(':focus-within'));
+const foldNotices = () => inputById('notices').toggleAttribute('open', wide.matches);
 wide.addEventListener('change', foldNotices);
 foldNotices();
 inputById('site').onchange = () => attempt(() => choose(inputById('site').value));
@@ -258,7 +283,8 @@ outbox.changed.on(() => {
 lapsed.changed.on(() => showLapsed(draw));
 
 async function packView() {
-  if (isEditing || inbox?.current?.chat()?.hasUnstoredMessage()) {
+  // What was typed into a form would be gone on another hub.
+  if (hasUnsaved() || isSaving() || inbox?.current?.chat()?.hasUnstoredMessage()) {
     return null;
   }
   const view = { panel, pictures: await inbox?.current?.chat()?.packPictures() ?? pictures };
@@ -280,16 +306,20 @@ failover.restored.on(() => {
   show({ offline: false });
   // An open conversation stays, unless the page has yet to learn whose session it has adopted.
   const keepsConversation = inbox?.current && (outbox.author || inbox.current.chat()?.isBusy());
-  return isOutdated && !isEditing && !keepsConversation ? attempt(() => enter(panel)) : refreshQuietly();
+  return isOutdated && !keepsConversation ? attempt(() => enter(panel)) : refreshQuietly();
 });
-inputById('panel').addEventListener('input', () => { isEditing = !inbox; });
 document.addEventListener('visibilitychange', () => document.hidden || Promise.all([refreshQuietly(), shownSite && ownDevice(shownSite)]));
 window.addEventListener('hashchange', () => attempt(async () => {
   const [site, place] = window.location.hash.slice(1).split('/');
   if (inbox && site === shownSite && place) {
     return inbox.follow(place);
   }
-  return mayLeave() ? enter() : '';
+  if (mayLeave()) {
+    return enter();
+  }
+  // The next drawing would follow the address.
+  window.history.replaceState(null, '', `#${shownSite}`);
+  return '';
 }));
 // The service worker says where a notification leads that was tapped.
 navigator.serviceWorker?.addEventListener('message', ({ data: place }) => attempt(() => choose(place)));
@@ -298,5 +328,8 @@ attempt(async () => {
   const brought = await failover.arrive();
   pictures = brought?.pictures ?? [];
   inputById('alerts').append(...alertChoices());
-  return enter(brought?.panel);
+  handedOver = await takeHandover(async () => (await fetchProfile()).email);
+  // The password may have been changed since, and then the page shows its log-in form.
+  const refusal = handedOver && await logIn(handedOver).then(() => '', (error) => error.message);
+  return await enter(brought?.panel) || refusal || '';
 });

@@ -1,10 +1,11 @@
 // How the team hears of messages: on their devices, by mail, and by webhooks.
 
 import { h, isolated } from '../chat/view/dom.js';
-import { ask } from './api.js';
+import { ask, fetchSettings } from './api.js';
 import { attempt, button, card, checkbox, danger, field, hint, line, onSubmit, submit } from './dom.js';
+import { settingsForm } from './fields.js';
 import { canPush, forgetDevice, rings, showPush, subscribe, turnOn } from './push.js';
-import { language, lasting, text, when } from './texts.js';
+import { language, text, when } from './texts.js';
 
 /**
  * @typedef {import('./api.js').Site} Site
@@ -13,7 +14,6 @@ import { language, lasting, text, when } from './texts.js';
  */
 
 const TOPICS = ['private', 'held', 'reports', 'public'];
-const DELAYS_S = [10, 30, 60, 120, 300, 900, 3600];
 /** A test's outcome is asked for each second, until its receiver has had its time. */
 const TEST_POLLS = 25;
 
@@ -35,7 +35,7 @@ const warning = (...children) => [h('div', { className: 'warning line' }, ...chi
  * @param {Site} site
  * @param {() => Promise<void>} redraw
  */
-function mailWarnings(site, redraw) {
+export function mailWarnings(site, redraw) {
   if (!site.sendsMail) {
     return warning(text('no-mail-server'));
   }
@@ -62,12 +62,13 @@ async function hasWebhookTrouble(site) {
 }
 
 /**
- * What the inbox says of notifications that do not arrive. Whoever gets them on this device needs no mail.
+ * What the inbox says of notifications that have stopped arriving. The checklist has those that were never set up.
+ * Whoever gets them on this device needs no mail.
  * @param {Site} site
  * @param {() => Promise<void>} redraw
  */
 export const warnings = async (site, redraw) => [
-  ...(rings(site.device) ? [] : mailWarnings(site, redraw)),
+  ...(site.mail.refused && site.mail.topics && !rings(site.device) ? mailWarnings(site, redraw) : []),
   ...(site.device?.last?.delivered === false ? warning(text('push-trouble')) : []),
   ...(await hasWebhookTrouble(site) ? warning(text('webhook-trouble')) : []),
 ];
@@ -147,22 +148,8 @@ function replyToForm({ id, reply_to: replyTo }, redraw) {
   const address = h('input', { inputMode: 'email', dir: 'ltr', autocapitalize: 'none', autocomplete: 'email', value: replyTo?.email ?? '' });
   const state = replyTo && (replyTo.refused ? 'contact-refused' : replyTo.confirmed ? 'reply-to-confirmed' : 'reply-to-pending');
   const said = state ? h('p', { className: replyTo.refused ? 'failed' : '' }, text(state, isolated(replyTo.email))) : '';
-  return onSubmit(h('form', {}, field('reply-to', address), hint(text('reply-to-hint')), said, submit('set')), async () => {
+  return onSubmit(h('form', { name: 'reply-to' }, field('reply-to', address), hint(text('reply-to-hint')), said, submit('set')), async () => {
     await ask(id, { set_reply_to: { email: address.value, language } }).then(redraw);
-    return text('saved');
-  });
-}
-
-/**
- * @param {Site} site
- * @param {() => Promise<void>} redraw
- */
-function siteMailForm(site, redraw) {
-  const [isOn, delayS] = [checkbox(site.support.mail), site.support.mail_delay_s || 60];
-  const offered = [...new Set([delayS, ...DELAYS_S])].sort((one, other) => one - other);
-  const delay = h('select', {}, ...offered.map((seconds) => new Option(lasting(seconds), String(seconds), seconds === delayS, seconds === delayS)));
-  return onSubmit(h('form', {}, field('site-mail', isOn), field('delay', delay), hint(text('delay-hint')), submit()), async () => {
-    await ask(site.id, { set_support: { ...site.support, mail: isOn.checked, mail_delay_s: Number(delay.value) } }).then(redraw);
     return text('saved');
   });
 }
@@ -205,7 +192,7 @@ async function webhooksCard(site, redraw) {
   const url = h('input', { type: 'url', required: true, dir: 'ltr', placeholder: 'https://' });
   const format = h('select', {}, ...['json', 'text'].map((value) => new Option(text(`format-${value}`), value)));
   const topics = topicFields(TOPICS, { private: true, held: true, reports: true });
-  const form = onSubmit(h('form', {}, field('webhook-url', url), field('format', format), topics.fields, submit('add-webhook')), () => (
+  const form = onSubmit(h('form', { name: 'webhook' }, field('webhook-url', url), field('format', format), topics.fields, submit('add-webhook')), () => (
     ask(site.id, { create_webhook: { url: url.value, format: format.value, topics: topics.typed() } }).then(redraw)
   ));
   const hooks = await Promise.all(site.webhooks.map((hook) => renderWebhook(site, hook, redraw)));
@@ -215,12 +202,13 @@ async function webhooksCard(site, redraw) {
 /** @type {import('./api.js').Panel} */
 export async function notifications(site, redraw) {
   const topics = topicFields([...TOPICS, 'replies'], site.mail.topics);
-  const own = onSubmit(h('form', {}, hint(text('own-mail-hint', isolated(site.mail.email))), topics.fields, submit()), async () => {
+  const own = onSubmit(h('form', { name: 'topics' }, hint(text('own-mail-hint', isolated(site.mail.email))), topics.fields, submit()), async () => {
     await ask(site.id, { set_topics: topics.typed() }).then(redraw);
     return text('saved');
   });
+  const mailForm = async () => settingsForm(site.id, await fetchSettings(site.id), ['mail', 'mail_delay_s'], redraw).form;
   const replyTo = site.sendsMail ? [replyToForm(site, redraw)] : [];
-  const owners = site.role === 'owner' ? [card('site-mail-title', siteMailForm(site, redraw), ...replyTo), await webhooksCard(site, redraw)] : [];
+  const owners = site.role === 'owner' ? [card('site-mail-title', await mailForm(), ...replyTo), await webhooksCard(site, redraw)] : [];
   // Hubs refuse all about push until each of them is upgraded.
   const devices = await devicesCard(site, redraw).catch((error) => card('push', hint(error.message)));
   return [...mailWarnings(site, redraw), devices, card('own-mail', own), ...owners];

@@ -34,7 +34,7 @@ export async function team(site, redraw) {
     showOpen(saved.invitations);
     reveal(made, { id: 'invitation', label: text('invitation'), value: link, hint: text('invitation-hint') });
   }, '');
-  return [card('team', hint(text('team-hint')), h('ul', {}, ...members), open, line(invite), made)];
+  return [card('', hint(text('team-hint')), h('ul', {}, ...members), open, line(invite), made)];
 }
 
 /** @type {import('./api.js').Panel} */
@@ -42,16 +42,17 @@ export async function bots(site, redraw) {
   const name = h('input', { required: true, maxLength: 100, autocomplete: 'off' });
   const right = h('select', {}, ...RIGHTS.map((value) => new Option(text(`right-${value}`), value, value === 'write', value === 'write')));
   const [list, made] = [h('ul', {}), h('div', {})];
-  const show = (/** @type {typeof site.bots} */ all) => list.replaceChildren(...all.map((bot) => h('li', {},
+  const show = (/** @type {typeof site.bots} */ all, place = list) => place.replaceChildren(...all.map((bot) => h('li', {},
     h('b', { dir: 'auto' }, bot.name),
     hint(text(`right-${bot.right}`)),
     line(danger(text('revoke'), () => text('revoke-question', isolated(bot.name)), () => ask(site.id, { revoke_bot: { user_id: bot.user_id } }).then(redraw))))));
   show(site.bots);
-  const form = onSubmit(h('form', {}, field('bot-name', name), field('bot-right', right), submit('make-token')), async () => {
+  const form = onSubmit(h('form', { name: 'bot' }, field('bot-name', name), field('bot-right', right), submit('make-token'), made), async () => {
     const { token, sites: [saved] } = await ask(site.id, { create_bot: { name: name.value, right: right.value } });
-    show(saved.bots);
+    // The panel may have been drawn again around this form.
+    show(saved.bots, form.parentElement?.querySelector('ul') ?? list);
     reveal(made, { id: 'token', label: text('token-of', name.value), value: token, hint: text('token-hint') });
     name.value = '';
   });
-  return [card('bots', hint(text('bots-hint')), list, form, made)];
+  return [card('', hint(text('bots-hint')), list, form)];
 }

@@ -5,7 +5,7 @@ import { Poll } from '../dashboard/api.js';
 import { axisTicks, describe, seriesOf } from '../dashboard/chart.js';
 import { isBrandNew, stepsOf } from '../dashboard/checklist.js';
 import { changesBetween, sceneOf, wordsOf } from '../dashboard/picture.js';
-import { forumStatus, peerName, peerStatus, withNames } from '../dashboard/words.js';
+import { figure, forumName, forumStatus, peerName, peerStatus, withNames } from '../dashboard/words.js';
 
 /**
  * @typedef {import('../dashboard/types.js').Summary} Summary
@@ -92,9 +92,15 @@ test('a line has gaps where nothing was measured, and covers only the last hour'
   assert.equal(describe(runs.flat(), ' ms'), 'Average 2 ms, highest 3 ms');
 });
 
+test('figures and forums are named as people would', () => {
+  assert.deepEqual([figure(2500, ' ms'), figure(0.0806, ''), figure(0, ''), figure(12.34, ' %')], ['2.5 s', 'below 0.1', '0', '12 %']);
+  const names = ['Bakery /~b2e5c6b374b7929255c03f78', 'Blog /chat', 'Blog /chat/tea', ''].map((title) => forumName(7, title).replace(/\p{Bidi_Control}/gu, ''));
+  assert.deepEqual(names, ['Bakery, conversation 7', 'Blog', 'Blog /chat/tea', 'Forum 7']);
+});
+
 test('the checklist counts the test mail only if mail is configured', () => {
   const remembered = { snippet: true, mail: true };
-  assert.deepEqual(stepsOf(summaryWith(), remembered).map((step) => step.isDone), [false, false, false, false]);
+  assert.deepEqual(stepsOf(summaryWith(), remembered, true).map((step) => step.isDone), [true, false, false, false, false]);
   assert.deepEqual(stepsOf(summaryWith({ outbox: { sends_mail: true } }), remembered).at(-1), { name: 'mail', isDone: true });
 });
 

@@ -9,6 +9,8 @@
  * @property {string[]} hubs
  * @property {string} words The page's text for a count.
  * @property {string} [unsent] The frame has had something to send, so the next page loads it although the chat is closed.
+ * @property {boolean} [isAtDesk] Every message of somebody else is an answer.
+ * @property {number} [dismissed] The visitor has closed the teaser of the message with this id.
  * @property {Fold} [fold]
  * @typedef {import('./embed.js').Unread & { at: number, after: number, until: number }} Fold Many messages that were counted before, so
  *   that the hub need not go through them with each poll. The newest of them is not included, and is counted again.
@@ -54,7 +56,7 @@ export function forget(name) {
  * @param {string} forum
  * @param {(marker?: Marker) => Marker | undefined} markerOf Reads the visitor's marker in it, or stores one.
  * @param {Marker | undefined} fallback For browsers without storage.
- * @param {(unread: import('./embed.js').Unread) => void} show
+ * @param {(unread: import('./embed.js').Unread, newest: number) => void} show
  * @param {AbortSignal} signal
  */
 export async function poll(forum, markerOf, fallback, show, signal) {
@@ -76,7 +78,7 @@ export async function poll(forum, markerOf, fallback, show, signal) {
         const until = fold?.until ?? Date.now() + FOLD_MS * answer.count;
         fallback = markerOf({ ...marker, fold: { ...unread, count: unread.count - 1, at: answer.at, after: answer.after - 1, until } });
       }
-      show(unread);
+      show(unread, answer.after);
     } catch {
       failures += 1;
     }

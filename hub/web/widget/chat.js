@@ -1,10 +1,14 @@
 // One chat on a page: its frame, which exists only while it is open or has something to send, and its API.
 
 import { forget, poll, stored } from './badge.js';
+import { fetchAppearance, siteOf } from './look.js';
+import { createTeaser } from './teaser.js';
 import { createView, h, MARK } from './view.js';
 
 /** A frame that has not started by then is tried on another hub. */
 const READY_WITHIN_MS = 6000;
+/** The button waits so long for its site's appearance. */
+const STYLED_WITHIN_MS = 3000;
 
 /**
  * @param {DOMStringMap} options The line's `data-` attributes.
@@ -58,8 +62,26 @@ export function createChat(options, forum, target, hubs, changed, isOpen, subjec
     }
   }
 
-  /** @param {typeof unread} next */
-  function show(next) {
+  /** @param {string} person They have logged out of the site. */
+  const forgetPerson = (person) => forget(`@${person}/${forum.slice(0, 16)}`);
+  const teaser = createTeaser(opener, view.label, {
+    open: () => api.open(),
+    forget: forgetPerson,
+    dismiss: (dismissed) => markerOf(marker &&= { ...marker, dismissed }),
+  });
+
+  /**
+   * @param {typeof unread} next
+   * @param {number} [newest] This is the id of the newest unread message, if a poll has counted.
+   */
+  function show(next, newest = 0) {
+    const isAnswer = next.count && (marker?.isAtDesk || (next.isForYou && siteOf(options)));
+    if (isAnswer && !target && newest > (marker?.dismissed ?? 0)) {
+      teaser.show(newest, () => addressOf(0, 'teaser'));
+    } else {
+      teaser.remove();
+    }
+
     const isNew = next.count !== unread.count || next.isForYou !== unread.isForYou;
     view.showUnread(unread = next, marker?.words, unsent);
     if (isNew) {
@@ -69,10 +91,10 @@ export function createChat(options, forum, target, hubs, changed, isOpen, subjec
   }
 
   /**
-   * @param {number} attempt
-   * @param {boolean} [takesFocus]
+   * @param {number} attempt Each attempt asks another hub.
+   * @param {string} widget This says how the page is shown.
    */
-  function load(attempt, takesFocus = panel.contains(shadow.activeElement)) {
+  function addressOf(attempt, widget) {
     // Each hub's address has its own session and drafts, so of several lines the same one is used each time, whichever runs first.
     home = [...document.querySelectorAll('script')].some(({ src }) => src === `${stored('')}/embed.js`) ? String(stored('')) : hubs[0];
     const all = [...new Set([home, ...hubs, ...marker?.hubs ?? []])];
@@ -80,13 +102,21 @@ export function createChat(options, forum, target, hubs, changed, isOpen, subjec
     // What stands behind the `?` of somebody's page may be nobody else's business, unless its canonical link has it.
     const canonical = /** @type {HTMLLinkElement | null} */ (document.querySelector('link[rel=canonical][href*="?"]'))?.href.split('#')[0];
     const query = new URLSearchParams({
-      uniqueFeedbackId: forum, server, clientremoteurl: location.origin + location.pathname, widget: target ? 'inline' : 'popup',
-      read: (markerOf() ?? marker)?.read ?? '', no_cookie: '1', mid: link.get('mid') ?? '', ...(isUnasked && { unasked: '1' }), ...view.parameters,
+      uniqueFeedbackId: forum, server, clientremoteurl: location.origin + location.pathname, widget,
+      read: (markerOf() ?? marker)?.read ?? '', no_cookie: '1', mid: link.get('mid') ?? '', ...(isUnasked && { unasked: '1' }), ...view.parameters(),
       since: `${Math.floor(performance.timeOrigin)}`, ...(canonical?.startsWith(`${location.origin}/`) && { canonical }),
     });
     const ofLink = ['resume', 'login'].map((name) => link.has(name) && `${name}=${encodeURIComponent(`${link.get(name)}`)}`);
     const secrets = [options.token && `token=${options.token}`, ...ofLink, wayBack()].filter(Boolean).join('&');
-    const src = `${server}/search-secure.php?${query}${secrets && `#${secrets}`}`;
+    return `${server}/search-secure.php?${query}${secrets && `#${secrets}`}`;
+  }
+
+  /**
+   * @param {number} attempt
+   * @param {boolean} [takesFocus]
+   */
+  function load(attempt, takesFocus = panel.contains(shadow.activeElement)) {
+    const src = addressOf(attempt, target ? 'inline' : 'popup');
     const next = /** @type {HTMLIFrameElement} */ (h('iframe', { title: view.label, loading: target ? 'lazy' : 'eager', src, allow: 'fullscreen' }));
     const staysClosed = attempt > 0 && panel.hidden;
     unload();
@@ -121,6 +151,7 @@ export function createChat(options, forum, target, hubs, changed, isOpen, subjec
     clearTimeout(timer);
     timer = 0;
     polling.abort();
+    teaser.remove();
     frame?.remove();
     frame = null;
     hide();
@@ -141,6 +172,14 @@ export function createChat(options, forum, target, hubs, changed, isOpen, subjec
     poll(forum, markerOf, marker, show, polling.signal);
   }
 
+  /** A page may switch between light and dark at any time. */
+  function followPage() {
+    if (target && view.followsPage()) {
+      view.restyle();
+      frame?.contentWindow?.postMessage({ backdrop: view.parameters().backdrop }, '*');
+    }
+  }
+
   function dismiss() {
     if (!target) {
       api.close();
@@ -158,6 +197,7 @@ export function createChat(options, forum, target, hubs, changed, isOpen, subjec
     if (data.ready) {
       opener.hidden ||= !panel.hidden;
       link = new URLSearchParams();
+      followPage();
     } else if (data.close) {
       dismiss();
     } else if (data.stays !== undefined) {
@@ -175,7 +215,7 @@ export function createChat(options, forum, target, hubs, changed, isOpen, subjec
         rest();
       }
     } else if (data.left) {
-      forget(`@${data.left}/${forum.slice(0, 16)}`);
+      forgetPerson(data.left);
     } else if (data.message) {
       api.dispatchEvent(new CustomEvent('message', { detail: data.message }));
     } else if (data.unread) {
@@ -198,6 +238,7 @@ export function createChat(options, forum, target, hubs, changed, isOpen, subjec
       if (panel.hidden && host.isConnected) {
         document.querySelectorAll(`[${MARK}=${host.getAttribute(MARK)}]`).forEach((other) => other.dispatchEvent(new Event(MARK)));
         isUnasked = false;
+        view.restyle();
         if (frame) {
           [panel.hidden, opener.hidden] = [false, true];
           frame.focus();
@@ -232,6 +273,12 @@ export function createChat(options, forum, target, hubs, changed, isOpen, subjec
     },
   })));
 
+  const site = siteOf(options);
+  if (site) {
+    view.conceal();
+    setTimeout(view.restyle, STYLED_WITHIN_MS);
+    fetchAppearance(hubs[0], site).then(view.restyle).then(followPage);
+  }
   host.dataset.forum = forum;
   // Another chat opens in this corner.
   host.addEventListener(MARK, () => target || api.close());
@@ -257,5 +304,5 @@ export function createChat(options, forum, target, hubs, changed, isOpen, subjec
     target?.scrollIntoView();
   }
 
-  return { api, host, options, follow, isDestroyed: () => isDestroyed };
+  return { api, host, options, follow, followPage, isDestroyed: () => isDestroyed };
 }

@@ -9,7 +9,7 @@ import { forumOf } from './forum.js';
 const SHARED = Symbol.for('loop-chat');
 /** A router removes the old page before it adds the next, and an open chat outlasts that. */
 const SETTLE_MS = 100;
-const ATTRIBUTES = ['forum', 'site', 'title', 'color', 'theme', 'lang', 'position', 'target', 'per-page', 'token'].map((name) => `data-${name}`);
+const ATTRIBUTES = ['forum', 'site', 'title', 'color', 'theme', 'lang', 'position', 'button-text', 'target', 'per-page', 'token'].map((name) => `data-${name}`);
 
 /**
  * One line's mistake must not stop the others, nor throw in the page.
@@ -51,6 +51,10 @@ function watchPage() {
   let timer = 0;
   /** A router may replace the address before the chat's line is there. */
   let link = new URLSearchParams();
+
+  // Pages switch their colours by an attribute near their root, often with a transition, or they follow the device.
+  const followPage = () => chats.forEach((chat) => chat.followPage());
+  const recolouring = new MutationObserver(followPage);
 
   function markTitle() {
     const shown = [...chats.values()].filter(({ host }) => host.isConnected).map(({ api }) => api.unread);
@@ -107,6 +111,8 @@ function watchPage() {
     chats.forEach(({ api }, key) => present.has(key) || (chats.delete(key) && api.destroy()));
     markTitle();
     followLink();
+    // A router may have replaced the body.
+    document.querySelectorAll('html,body').forEach((root) => recolouring.observe(root, { attributes: true }));
   }
 
   /** Opens the chat that a link in a mail or to a message names, or else one of the same site. */
@@ -126,6 +132,11 @@ function watchPage() {
   const later = () => { timer ||= window.setTimeout(sync, SETTLE_MS); };
   new MutationObserver(later).observe(document, { childList: true, subtree: true, attributeFilter: [...ATTRIBUTES, 'href'] });
   addEventListener('popstate', later);
+
+  matchMedia('(prefers-color-scheme:dark)').addEventListener?.('change', followPage);
+  addEventListener('transitionend', ({ propertyName }) => propertyName === 'background-color' && followPage());
+  addEventListener('load', followPage);
+
   // A router may change the address, and nothing in the page.
   /** @type {Window & { navigation?: EventTarget }} */ (window).navigation?.addEventListener?.('currententrychange', later);
   return (/** @type {string} */ source) => {

@@ -318,6 +318,12 @@ pub trait Backend: Send + Sync + 'static {
         false
     }
 
+    /// Takes the text that plugins have made of the message of the task that was just executed, if they have changed it.
+    #[doc(hidden)]
+    fn take_plugin_text(&self, _forum: ForumId) -> Option<String> {
+        None
+    }
+
     /// Whether browsers may ask scripts of plugins here.
     fn has_plugins(&self) -> bool {
         false

@@ -13,7 +13,7 @@ use std::{
 };
 
 pub use loop_net::join_code::{JoinCode, Mistyped};
-use loop_net::traces::TracesConfig;
+use loop_net::{direct_reads::DirectReads, traces::TracesConfig};
 use serde::Serialize;
 
 use crate::{
@@ -85,11 +85,13 @@ pub struct Settings {
     pub config: Config,
     /// Bytes to and from the hubs in a calendar month, after which the peer pauses; 0: no limit.
     pub monthly_bytes: u64,
+    /// Only an anchor has this: the way by which its hub reads from it.
+    pub(crate) direct_reads: Option<DirectReads>,
 }
 
 impl From<Config> for Settings {
     fn from(config: Config) -> Self {
-        Self { config, monthly_bytes: 0 }
+        Self { config, monthly_bytes: 0, direct_reads: None }
     }
 }
 
@@ -98,7 +100,7 @@ impl Settings {
     pub fn read(Arguments { flags, max_traffic }: Arguments, machine: &str) -> Result<Self, ConfigError> {
         let (file, warnings) = flags.config.as_deref().map(read_file).transpose()?.unwrap_or_default();
         let monthly_bytes = max_traffic.or(file.max_traffic).map_or(0, |size| size.0);
-        Ok(Self { config: Config::merge(flags, file, warnings, machine)?, monthly_bytes })
+        Ok(Self { config: Config::merge(flags, file, warnings, machine)?, monthly_bytes, direct_reads: None })
     }
 
     /// Like [`Config::check_units`].
@@ -121,7 +123,7 @@ impl Config {
     pub fn read(flags: Flags, machine: &str) -> Result<Self, ConfigError> {
         let path = flags.config.clone().unwrap_or_default();
         match Settings::read(flags.into(), machine)? {
-            Settings { config, monthly_bytes: 0 } => Ok(config),
+            Settings { config, monthly_bytes: 0, .. } => Ok(config),
             _ => {
                 Err(ConfigError::File { path, reason: "this program cannot apply `max-traffic`".to_owned() })
             }

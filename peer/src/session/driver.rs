@@ -280,7 +280,7 @@ impl Driver {
             Ok(execution) => {
                 tracing::debug!(%forum, %task, "a task is carried out");
                 self.answered += 1;
-                let mut answer = answer(forum, task, epoch, execution);
+                let mut answer = answer(forum, task, epoch, execution, self.backend.take_plugin_text(forum));
                 // Once, however often it is sent.
                 answer.signed = Some(self.signer.sign(&signed::answer(&answer)));
                 Ok(Input::Executed(Box::new(answer)))
@@ -296,13 +296,20 @@ impl Driver {
     }
 }
 
-fn answer(forum: ForumId, task: TaskId, epoch: ForumEpoch, made: Executed) -> v1::Answer {
+fn answer(
+    forum: ForumId,
+    task: TaskId,
+    epoch: ForumEpoch,
+    made: Executed,
+    plugin_text: Option<String>,
+) -> v1::Answer {
     let Executed { facts, session, receipt } = made;
+    let plugin_text = v1::PluginText { text: plugin_text.unwrap_or_default() };
     v1::Answer {
         task_id: task.get(),
         forum_id: forum.get(),
         epoch: epoch.0,
-        receipt: Some(receipt.encode_to_vec().into()),
+        receipt: Some([receipt.encode_to_vec(), plugin_text.encode_to_vec()].concat().into()),
         // None are no bytes.
         facts: v1::Facts { facts }.encode_to_vec().into(),
         session: session.map(|change| change.encode_to_vec().into()),

@@ -47,7 +47,7 @@ use std::{
     time::Duration,
 };
 
-use loop_net::{seldom::Seldom, traces::Traces};
+use loop_net::{direct_reads::DirectReads, seldom::Seldom, traces::Traces};
 use loop_proto::{ids::PeerId, v1};
 use parking_lot::Mutex;
 use rand::{RngExt, SeedableRng, rngs::StdRng};
@@ -118,13 +118,16 @@ pub struct Session {
     teller: Arc<Teller>,
     /// Says to hubs which process this is.
     run_id: u64,
+    direct_reads: Option<DirectReads>,
+    /// A peer that has joined already was given a code with another key, and has not spent that code yet.
+    has_new_key: bool,
     shutdown: CancellationToken,
 }
 
 impl Session {
     /// Nothing is dialled yet.
     pub fn new(
-        Settings { mut config, monthly_bytes }: Settings,
+        Settings { mut config, monthly_bytes, direct_reads }: Settings,
         io: Io,
         shutdown: CancellationToken,
     ) -> Self {
@@ -138,7 +141,18 @@ impl Session {
         let teller = Arc::new(Teller::with_limit(&config.data_dir, &plain, monthly_bytes));
         teller.note_limits(&config.limits, config.content_bytes);
         let io = secured(Io { net: teller.counting(io.net), ..io }, &config);
-        Self { config, io, plain, hubs, said: Seldom::default(), teller, run_id, shutdown }
+        Self {
+            config,
+            io,
+            plain,
+            hubs,
+            said: Seldom::default(),
+            teller,
+            run_id,
+            direct_reads,
+            has_new_key: false,
+            shutdown,
+        }
     }
 
     /// Runs until shutdown (`Ok`) or until the process cannot go on.
@@ -296,7 +310,9 @@ impl Session {
         };
         let token = self.config.join_token.clone();
         if let Some(me) = identity.peer_id {
-            if token.is_some_and(|token| token.is_news(&dir)) {
+            let is_news = token.is_some_and(|token| token.is_news(&dir));
+            self.has_new_key = is_news && self.config.hubs_key.is_some_and(|key| key.is_news(&dir));
+            if is_news && !self.has_new_key {
                 tracing::warn!(
                     "{me} has joined already, so its new join code is not used. If this machine is to join with that, as a new peer: {}",
                     self.how_to_join_anew()
@@ -426,6 +442,9 @@ impl Session {
         if let Err(error) = self.keep_way() {
             tracing::warn!(%error, "cannot keep where the hubs are");
         }
+        if std::mem::take(&mut self.has_new_key) {
+            self.spend_code(hub, peer);
+        }
         self.said = Seldom::default();
         self.teller.note(|given| given.hub_reviews = Some(stream.welcome.reviews));
         self.teller.connected(hub.as_str());
@@ -434,6 +453,24 @@ impl Session {
         let went = self.converse(peer, hub, stream, cursor, broken).await;
         peer.hub.send_replace(None);
         went
+    }
+
+    /// Spends the code that has brought this peer back to its hubs, so that nobody else can join by it.
+    ///
+    /// That waits for a hub's welcome, because hubs that do not know this peer would make a new one of it.
+    fn spend_code(&self, hub: &HubAddr, peer: &Peer) {
+        tracing::info!("the new join code has the hubs' new key, so this peer is back with all its data");
+        let io = self.io.clone();
+        let hub = hub.clone();
+        let config = self.config.clone();
+        let Me(_, secret) = peer.transfer.me();
+        tokio::spawn(async move {
+            let join = async { Link::dial(&io, &hub).await?.join(&config, &secret).await };
+            match join.await {
+                Ok(_) => drop(config.join_token.map(|token| token.keep(&config.data_dir))),
+                Err(error) => tracing::info!(%error, "the hubs have not noted that the code is used"),
+            }
+        });
     }
 
     /// What follows a greeting: work, or a new beginning if too much is gone for it.
@@ -452,7 +489,8 @@ impl Session {
         }
         peer.mark.clear().map_err(PeerError::Checkpoints)?;
         let since = Instant::now();
-        let mut worker = Worker::new(peer, hub, &stream, cursor);
+        let direct_reads = self.direct_reads.as_ref().map(|reads| reads.listen(self.run_id));
+        let mut worker = Worker::new(peer, hub, &stream, cursor, direct_reads);
         let ended = worker.run(stream, broken, &self.shutdown).await;
         let well = worker.fed || since.elapsed() >= LIVED;
         if let Some(hubs) = worker.newer_hubs.take() {

@@ -12,10 +12,13 @@ use std::{
     time::Duration,
 };
 
-use loop_net::signed::{self, Signer, Start};
+use loop_net::{
+    direct_reads::{self, DirectRead},
+    signed::{self, Signer, Start},
+};
 use loop_proto::{uploads::is_picture, v1};
 use tokio::{
-    sync::{OwnedSemaphorePermit, Semaphore, mpsc},
+    sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot},
     task::JoinSet,
     time::Instant,
 };
@@ -23,7 +26,7 @@ use tokio::{
 use super::{
     begun_files::BegunFiles,
     content::Content,
-    decode::{Read, Wanted},
+    decode::{self, Read, Wanted},
     departures::Departures,
     finding::find,
     matching::Filters,
@@ -135,6 +138,32 @@ impl Reader {
         }
         // Held until the answer has left: it is in memory for so long.
         let Ok(_turn) = self.turns_for(&read.wanted).acquire().await else { return };
+        if !is_for_rows(&read.wanted) {
+            return self.answer_content(read.id, read.wanted, begun, outbox).await;
+        }
+        let id = read.id;
+        let found = self.find_rows(read, as_of, departed).await;
+        self.reply(id, found, outbox).await;
+    }
+
+    /// Answers a read for rows that has come beside the stream. Without an answer, the hub asks on the stream.
+    async fn answer_directly(
+        &self,
+        read: Read,
+        as_of: u64,
+        departed: u64,
+        reply: oneshot::Sender<v1::RowsReply>,
+    ) {
+        let Ok(_turn) = self.turns_for(&read.wanted).acquire().await else { return };
+        if let Some(found) = self.find_rows(read, as_of, departed).await {
+            self.count(&found);
+            // The hub may have stopped waiting.
+            let _ = reply.send(found);
+        }
+    }
+
+    /// Returns `None` if the rows cannot be read now, or if some have left this peer meanwhile.
+    async fn find_rows(&self, read: Read, as_of: u64, departed: u64) -> Option<v1::RowsReply> {
         let signs = match read.wanted {
             Wanted::Forum { forum, before, ref extras, .. } if !extras.unsigned => {
                 Some((forum, Start::Newest(before)))
@@ -179,26 +208,30 @@ impl Reader {
                 let reply = |user| v1::RowsReply { user, ..Default::default() };
                 self.look(move |backend| backend.user(id).map(reply)).await
             }
-            wanted => return self.answer_content(read.id, wanted, begun, outbox).await,
+            _ => return None,
         };
         // Rows that went meanwhile would be missing from the answer.
         let found = self.unless_broken(found).filter(|_| self.departures.so_far() == departed);
-        let found = found.map(|found| {
+        found.map(|found| {
             let mut reply = v1::RowsReply { id: read.id, as_of, ..found };
             let said = signs.map(|(forum, from)| signed::page(forum.get(), from, &reply));
             reply.signed = said.map(|said| self.signer.sign(&said));
             reply
-        });
-        self.reply(read.id, found, outbox).await;
+        })
+    }
+
+    /// Counts an answer for the peer's status.
+    fn count(&self, found: &v1::RowsReply) {
+        let rows: usize = found.messages.iter().map(prost::Message::encoded_len).sum();
+        let files = found.content.len() + found.archive.as_ref().map_or(0, |archive| archive.data.len());
+        self.served_bytes.fetch_add((rows + files) as u64, Ordering::Relaxed);
+        self.answered.fetch_add(1, Ordering::Relaxed);
     }
 
     /// Says what was found, or that there is nothing to say.
     async fn reply(&self, id: u64, found: Option<v1::RowsReply>, outbox: &Outbox) {
         if let Some(found) = &found {
-            let rows: usize = found.messages.iter().map(prost::Message::encoded_len).sum();
-            let files = found.content.len() + found.archive.as_ref().map_or(0, |archive| archive.data.len());
-            self.served_bytes.fetch_add((rows + files) as u64, Ordering::Relaxed);
-            self.answered.fetch_add(1, Ordering::Relaxed);
+            self.count(found);
         }
         // A closed outbox means the connection is gone, and with it whoever asked.
         let _ = outbox.send(v1::peer_to_hub::Kind::Rows(found.unwrap_or_else(|| refused(id)))).await;
@@ -282,6 +315,34 @@ impl Reader {
     }
 }
 
+/// Whether a read is answered from the database, as of a position in the log.
+const fn is_for_rows(wanted: &Wanted) -> bool {
+    matches!(
+        wanted,
+        Wanted::Forum { .. }
+            | Wanted::ById { .. }
+            | Wanted::Found { .. }
+            | Wanted::Matching { .. }
+            | Wanted::Names { .. }
+            | Wanted::User(_)
+    )
+}
+
+/// Whether this peer serves the forums that a read is about.
+fn has_forums(wanted: &Wanted, replica: &Replica) -> bool {
+    match *wanted {
+        Wanted::ById { forum, even_if_outdated: true, .. } if replica.has_outdated(forum) => true,
+        Wanted::Forum { forum, .. }
+        | Wanted::ById { forum, .. }
+        | Wanted::Found { forum, .. }
+        | Wanted::Names { forum, .. } => replica.epoch_of(forum).is_some(),
+        Wanted::Matching { ref forums, .. } => {
+            forums.iter().all(|(forum, _)| replica.epoch_of(*forum).is_some())
+        }
+        _ => true,
+    }
+}
+
 fn page_reply(page: ForumPage) -> v1::RowsReply {
     let ForumPage { forum, subscriptions, messages, complete } = page;
     v1::RowsReply { forum, subscriptions, messages, complete, ..Default::default() }
@@ -314,6 +375,8 @@ pub struct Reads {
     /// Not later than the first of the parked ones runs out of time.
     wake: Option<Instant>,
     jobs: JoinSet<()>,
+    /// Only an anchor gets reads beside its stream.
+    direct: Option<mpsc::Receiver<DirectRead>>,
 }
 
 impl Reads {
@@ -321,7 +384,29 @@ impl Reads {
     pub fn new(reader: Arc<Reader>, outbox: Outbox) -> Self {
         let (begun, room) = (Arc::default(), Arc::new(Semaphore::new(READ_KILOBYTES_MAX)));
         let (parked, jobs) = (BTreeMap::new(), JoinSet::new());
-        Self { reader, outbox, begun, room, parked, arrivals: 0, wake: None, jobs }
+        Self { reader, outbox, begun, room, parked, arrivals: 0, wake: None, jobs, direct: None }
+    }
+
+    /// Also takes the reads that a hub gives its own anchor.
+    pub fn with_direct(self, direct: Option<mpsc::Receiver<DirectRead>>) -> Self {
+        Self { direct, ..self }
+    }
+
+    /// Waits for a read beside the stream. Returns `None` if there can be none.
+    pub async fn next_direct(&mut self) -> Option<DirectRead> {
+        self.direct.as_mut()?.recv().await
+    }
+
+    /// Takes the reads that wait beside the stream.
+    pub fn accept_waiting_direct(&mut self, replica: &Replica) {
+        for _ in 0..self.waiting_direct() {
+            let Some(read) = self.direct.as_mut().and_then(|direct| direct.try_recv().ok()) else { return };
+            self.accept_direct(read, replica);
+        }
+    }
+
+    fn waiting_direct(&self) -> usize {
+        self.direct.as_ref().map_or(0, mpsc::Receiver::len)
     }
 
     /// Reads not answered yet.
@@ -335,9 +420,13 @@ impl Reads {
     }
 
     /// What waits or runs, and the most that may.
-    pub fn held(&self) -> [(&'static str, (usize, usize)); 2] {
+    pub fn held(&self) -> [(&'static str, (usize, usize)); 3] {
         let kilobytes = READ_KILOBYTES_MAX - self.room.available_permits();
-        [("reads", (self.count(), READS_MAX)), ("read_kilobytes", (kilobytes, READ_KILOBYTES_MAX))]
+        [
+            ("reads", (self.count(), READS_MAX)),
+            ("read_kilobytes", (kilobytes, READ_KILOBYTES_MAX)),
+            ("direct_reads", (self.waiting_direct(), direct_reads::WAITING_MAX)),
+        ]
     }
 
     /// When to call [`Self::expire`].
@@ -363,6 +452,22 @@ impl Reads {
             return None;
         }
         self.start(read, room, replica)
+    }
+
+    /// Takes a read that has come beside the stream, if it can begin at once.
+    ///
+    /// It may have overtaken records or the description of its forum. So it is never refused, only declined.
+    pub fn accept_direct(&mut self, DirectRead { request, reply }: DirectRead, replica: &Replica) {
+        self.reap();
+        let Ok(read) = decode::read(request) else { return };
+        let is_ready = replica.applied() >= read.fence && has_forums(&read.wanted, replica);
+        if !is_ready || self.count() >= READS_MAX {
+            return;
+        }
+        let reader = Arc::clone(&self.reader);
+        let as_of = replica.applied();
+        let departed = reader.departures.so_far();
+        self.jobs.spawn(async move { reader.answer_directly(read, as_of, departed, reply).await });
     }
 
     /// Starts those whose fence is applied now. Gives back replies for those that cannot be answered here.
@@ -391,18 +496,7 @@ impl Reads {
     }
 
     fn start(&mut self, read: Read, room: OwnedSemaphorePermit, replica: &Replica) -> Option<v1::RowsReply> {
-        let has_rows = match read.wanted {
-            Wanted::ById { forum, even_if_outdated: true, .. } if replica.has_outdated(forum) => true,
-            Wanted::Forum { forum, .. }
-            | Wanted::ById { forum, .. }
-            | Wanted::Found { forum, .. }
-            | Wanted::Names { forum, .. } => replica.epoch_of(forum).is_some(),
-            Wanted::Matching { ref forums, .. } => {
-                forums.iter().all(|(forum, _)| replica.epoch_of(*forum).is_some())
-            }
-            _ => true,
-        };
-        if !has_rows {
+        if !has_forums(&read.wanted, replica) {
             return Some(refused(read.id));
         }
         let (reader, outbox, begun) =
@@ -487,6 +581,23 @@ mod tests {
                 panic!("a read is answered by a reply");
             };
             assert_eq!((!reply.refused, reply.complete), (answered, answered), "{reply:?}");
+        }
+    }
+
+    #[tokio::test]
+    async fn a_direct_read_is_declined_before_its_fence_and_for_a_forum_that_is_not_here() {
+        let dir = tempfile::tempdir().unwrap();
+        let mut reads = Reads::new(Arc::new(reader(dir.path(), &Arc::default())), Outbox::new().0);
+        let replica = Replica::new(PeerId::new(1).unwrap(), 5, []);
+        let user = v1::rows_request::Kind::UserId(1);
+        let page =
+            v1::rows_request::Kind::Forum(v1::ForumRows { forum_id: 178, limit: 10, ..Default::default() });
+
+        for (fence, kind, as_of) in [(5, user.clone(), Some(5)), (6, user, None), (5, page, None)] {
+            let (reply, answer) = oneshot::channel();
+            let request = v1::RowsRequest { id: 1, fence, kind: Some(kind) };
+            reads.accept_direct(DirectRead { request, reply }, &replica);
+            assert_eq!(answer.await.ok().map(|answer| answer.as_of), as_of, "fence {fence}");
         }
     }
 

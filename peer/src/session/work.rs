@@ -8,7 +8,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use loop_net::{pulse::Pulse, signed};
+use loop_net::{direct_reads::DirectRead, pulse::Pulse, signed};
 use loop_proto::{
     archive::{PAGE_HASHES, hash_list},
     content::{ContentHash, MISSING_FILES_ID},
@@ -93,8 +93,14 @@ pub struct Worker<'a> {
 
 impl<'a> Worker<'a> {
     /// Takes over a greeted stream that began from `cursor`.
-    pub fn new(peer: &'a mut Peer, hub: &HubAddr, stream: &WorkStream, cursor: u64) -> Self {
-        let reads = Reads::new(peer.reader.clone(), stream.outbox.clone());
+    pub fn new(
+        peer: &'a mut Peer,
+        hub: &HubAddr,
+        stream: &WorkStream,
+        cursor: u64,
+        direct_reads: Option<mpsc::Receiver<DirectRead>>,
+    ) -> Self {
+        let reads = Reads::new(peer.reader.clone(), stream.outbox.clone()).with_direct(direct_reads);
         let heartbeat = Duration::from_millis(u64::from(stream.welcome.heartbeat_ms));
         Self {
             hub: hub.clone(),
@@ -180,10 +186,16 @@ impl<'a> Worker<'a> {
                     Ok(None) => return Ended::Broken("the hub closed the stream".into()),
                     Err(status) => return Ended::Broken(Quoted(status.message()).to_string()),
                 },
+                Some(read) = self.reads.next_direct() => {
+                    self.reads.accept_direct(read, self.peer.driver.replica());
+                    Ok(())
+                }
             };
             if let Err(ended) = step {
                 return ended;
             }
+            // While records keep coming, the last branch above is never reached.
+            self.reads.accept_waiting_direct(self.peer.driver.replica());
             if self.peer.teller.must_pause() {
                 return Ended::Paused;
             }

@@ -122,7 +122,8 @@ fn all_forums_are_written_each_to_its_file_or_together_for_hubs() {
     assert_eq!(counted, [1, 11, 4, 1]);
     let left_out = said["left_out"].as_array().unwrap();
     let rows: Vec<_> = left_out.iter().map(|left| left["rows"].as_u64().unwrap()).collect();
-    assert_eq!(rows, [1, 2], "{said}");
+    assert_eq!(rows, [1, 1, 2], "{said}");
+    assert_eq!(left_out[0]["table"], "tbl_layer_subscription", "one subscriber has no account");
     let file = fs::File::open(dir.path().join("moving.loop")).unwrap();
     assert_eq!(file.metadata().unwrap().permissions().mode() & 0o777, 0o600, "it has password hashes in it");
     let mut parts = ImportReader::new(file).unwrap();

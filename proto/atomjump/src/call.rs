@@ -20,6 +20,8 @@ pub struct Call {
     pub(crate) open_message: Option<MessageId>,
     /// Browsers that show the forum are introduced to one another.
     pub(crate) is_assisted: bool,
+    /// The forum has an owner with an account, to whom visitors can write.
+    pub(crate) has_owner: bool,
     /// What the client sent.
     pub(crate) request: Request,
 }
@@ -56,7 +58,7 @@ impl Call {
     ) -> Self {
         let Given { message_id, open_message } = given;
         let (endpoint, request) = (request.endpoint(), Request::of(request, params, now));
-        Self { endpoint, forum, message_id, open_message, is_assisted: false, request }
+        Self { endpoint, forum, message_id, open_message, is_assisted: false, has_owner: false, request }
     }
 
     /// The same call, by now to this forum and at this time. What was decoded is not decoded again.
@@ -80,5 +82,11 @@ impl Call {
     /// The same call for the forum's page, which is told whether browsers that show it are introduced to one another.
     pub fn set_assisted(&mut self, is_assisted: bool) {
         self.is_assisted = is_assisted;
+    }
+
+    /// Says whether the forum has an owner with an account. Only the hubs know that.
+    #[doc(hidden)]
+    pub fn set_has_owner(&mut self, has_owner: bool) {
+        self.has_owner = has_owner;
     }
 }

@@ -33,7 +33,7 @@ pub enum DecryptError {
     Damaged,
 }
 
-/// The key with which a server encrypts private messages. It is cheap to clone.
+/// The key with which a server encrypts private messages. It may come with *former* keys, which only decrypt. It is cheap to clone.
 #[derive(Clone)]
 pub struct MessageKey(Arc<Keys>);
 
@@ -43,17 +43,24 @@ struct Keys {
     cipher: [u8; 32],
     nonce: hmac::Key,
     id: String,
+    /// The newest comes first. These have no former keys themselves, and all ids differ.
+    former: Vec<MessageKey>,
 }
 
 impl MessageKey {
     /// Makes the key with this secret.
     pub fn new(secret: [u8; 32]) -> Self {
+        Self::with(secret, Vec::new())
+    }
+
+    fn with(secret: [u8; 32], former: Vec<Self>) -> Self {
         let root = hmac::Key::new(HMAC_SHA256, &secret);
         Self(Arc::new(Keys {
             secret,
             cipher: keyed_hash(&root, &[b"messages 1 cipher"]),
             nonce: hmac::Key::new(HMAC_SHA256, &keyed_hash::<32>(&root, &[b"messages 1 nonce"])),
             id: HEXLOWER.encode(&keyed_hash::<KEY_ID_BYTES>(&root, &[b"messages 1 id"])),
+            former,
         }))
     }
 
@@ -70,6 +77,47 @@ impl MessageKey {
     /// Returns the secret.
     pub fn as_bytes(&self) -> &[u8; 32] {
         &self.0.secret
+    }
+
+    /// Returns this key and its former ones, each by itself.
+    #[doc(hidden)]
+    pub fn all(&self) -> Vec<Self> {
+        [Self::new(self.0.secret)].into_iter().chain(self.former().iter().cloned()).collect()
+    }
+
+    /// Returns the former keys, the newest first.
+    #[doc(hidden)]
+    pub fn former(&self) -> &[Self] {
+        &self.0.former
+    }
+
+    /// Returns this key with more former ones. It leaves out a key whose id is taken, because envelopes could not name that.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_former(&self, keys: impl IntoIterator<Item = Self>) -> Self {
+        let mut all = self.all();
+        for key in keys.into_iter().flat_map(|key| key.all()) {
+            if all.iter().all(|known| known.0.id != key.0.id) {
+                all.push(key);
+            }
+        }
+        Self::with(self.0.secret, all.split_off(1))
+    }
+
+    /// Returns the key, of this and its former ones, that has the same id as `other`.
+    #[doc(hidden)]
+    pub fn namesake(&self, other: &Self) -> Option<&Self> {
+        self.with_id(&other.0.id)
+    }
+
+    /// Returns the key, of this and its former ones, that an encrypted row names.
+    #[doc(hidden)]
+    pub fn of_row(&self, row: &v1::MessageStored) -> Option<&Self> {
+        self.with_id(parse_envelope(row)?.0)
+    }
+
+    fn with_id(&self, id: &str) -> Option<&Self> {
+        [self].into_iter().chain(self.former()).find(|key| key.0.id == id)
     }
 
     /// Encrypts a row, unless it is encrypted already.
@@ -114,7 +162,7 @@ impl MessageKey {
 
 impl PartialEq for MessageKey {
     fn eq(&self, other: &Self) -> bool {
-        self.0.secret == other.0.secret
+        self.0.secret == other.0.secret && self.0.former == other.0.former
     }
 }
 
@@ -134,7 +182,7 @@ pub fn decrypt(key: Option<&MessageKey>, row: &mut v1::MessageStored) -> Result<
     }
 
     let (key_id, payload) = parse_envelope(row).ok_or(DecryptError::Damaged)?;
-    let key = key.filter(|key| key.0.id == key_id).ok_or(DecryptError::OtherKey)?;
+    let key = key.and_then(|key| key.with_id(key_id)).ok_or(DecryptError::OtherKey)?;
     let (text, html) = key.decrypt_payload(payload, row).ok_or(DecryptError::Damaged)?;
     row.text = text;
     row.html = html;
@@ -300,6 +348,23 @@ mod tests {
             key().encrypt(&mut row);
             prop_assert_eq!(key().decrypt(&mut row), Ok(()));
             prop_assert_eq!(row, plain(&text, &html));
+        }
+    }
+
+    #[test]
+    fn former_keys_only_decrypt() {
+        let plain = v1::MessageStored { text: "hello".to_owned(), ..Default::default() };
+        let old = key();
+        let new = MessageKey::new([2; 32]).with_former([key(), key()]);
+        assert_eq!(new.former(), [key()]);
+
+        let [mut earlier, mut later] = [plain.clone(), plain.clone()];
+        old.encrypt(&mut earlier);
+        new.encrypt(&mut later);
+        assert_eq!(old.decrypt(&mut later), Err(DecryptError::OtherKey));
+        for mut row in [earlier, later] {
+            new.decrypt(&mut row).unwrap();
+            assert_eq!(row, plain);
         }
     }
 }

@@ -8,11 +8,12 @@ use loop_proto::{
 };
 
 use crate::{
+    Message,
     annotations::Annotations,
     anonymize::{self, BEFORE_AUTHOR},
     escape,
     markup::is_harmless,
-    new_rows,
+    new_rows, plugin_markup,
     text::{self, Author, Links, Rules, shouted},
     view::ROW_BYTES_MAX,
 };
@@ -54,8 +55,12 @@ pub fn plain_bytes_max(row: &v1::MessageStored) -> usize {
 /// The message with harmless markup, or why hubs could not show it.
 pub fn sanitized(row: v1::MessageStored) -> Result<v1::MessageStored, &'static str> {
     // Old rows may hold anything, and browsers take it as it is.
-    let html = if is_harmless(&row.html) { row.html } else { written_anew(&row) };
-    let row = v1::MessageStored { html, ..row };
+    let row = if is_harmless(&row.html) {
+        row
+    } else {
+        let row = with_pictures_as_text(row);
+        v1::MessageStored { html: written_anew(&row), ..row }
+    };
     let texts = [
         &row.text,
         &row.html,
@@ -69,6 +74,14 @@ pub fn sanitized(row: v1::MessageStored) -> Result<v1::MessageStored, &'static s
         true => Ok(row),
         false => Err("they have more than 39,872 bytes with their markup, which is the limit"),
     }
+}
+
+/// A message that is only a picture has its address only in the markup. So the address becomes its text before that is replaced.
+fn with_pictures_as_text(mut row: v1::MessageStored) -> v1::MessageStored {
+    if Message::from_row(&row).text.trim().is_empty() {
+        row.text += &Vec::from_iter(plugin_markup::pictures_in(&row.html)).join(" ");
+    }
+    row
 }
 
 /// The markup that the message would get here. AtomJump's own breaks at a quote in its author's name, and where its column ended.
@@ -106,6 +119,34 @@ pub fn forum(row: v1::ForumStored) -> v1::ForumStored {
         subscribers_limit: row.subscribers_limit.as_deref().map(short),
         title: new_rows::clean_title(&row.title),
         ..row
+    }
+}
+
+/// Clears the columns of a dump's row that tell a volunteer more than a new row would.
+///
+/// [`Renumbering::row`] has already dealt with addresses, locations, e-mail addresses, phones, balances and passwords.
+#[doc(hidden)]
+pub fn as_new_rows_are(row: &mut Kind) {
+    match row {
+        // A download works it out from the text.
+        Kind::MessageStored(message) => message.sentiment = None,
+        Kind::SubscriptionStored(subscription) => subscription.sms = false,
+        // A row without a date is that of an erased user, and stays as it is.
+        Kind::UserStored(user) if user.created_at_s != 0 => {
+            user.alerts = true;
+            user.updated_at_s = user.created_at_s;
+        }
+        _ => {}
+    }
+}
+
+/// Clears the sentiment of a message that not every visitor may read, because encryption does not cover that column.
+#[doc(hidden)]
+pub fn drop_private_sentiment(row: &mut Kind, is_forum_open: bool) {
+    if let Kind::MessageStored(message) = row
+        && !(is_forum_open && message.whisper_to_address.is_empty())
+    {
+        message.sentiment = None;
     }
 }
 
@@ -297,6 +338,15 @@ mod tests {
         joined: BTreeMap::new(),
         keeps_sessions: false,
     };
+
+    #[test]
+    fn a_picture_outlasts_the_replacement_of_its_markup() {
+        let picture = "https://old.example/tea.png";
+        let html = format!("<a href='#' onclick='other()'>Ann</a>:&nbsp;<img src=\"{picture}\">");
+        let taken = sanitized(v1::MessageStored { text: "Ann: ".into(), html, ..written() }).unwrap();
+        assert_eq!(taken.text, format!("Ann: {picture}"));
+        assert!(taken.html.contains(picture) && is_harmless(&taken.html), "{}", taken.html);
+    }
 
     fn written() -> v1::MessageStored {
         v1::MessageStored {

@@ -32,6 +32,8 @@ pub mod new_rows;
 pub mod normalize;
 mod peano;
 mod pictures;
+#[doc(hidden)]
+pub mod plugin_markup;
 mod render;
 mod request;
 mod restored;
@@ -84,6 +86,8 @@ pub use request::{fake_ip, is_read_of_writes, is_robot, language_of, message_id,
 pub use restored::restored;
 #[doc(hidden)]
 pub use revision::is_edited;
+#[doc(hidden)]
+pub use revision::with_plugin_text;
 pub use revision::{Reviser, Revision, RevisionError};
 pub use session::{Role, Session};
 pub use shown::{Changed, KeptChange, Shown};

@@ -80,6 +80,33 @@ impl Revision {
     }
 }
 
+/// Returns the row with another text, whose markup is made as if its author had typed it.
+fn retyped(request: &Request, row: &v1::MessageStored, typed: &str, is_edited: bool) -> v1::MessageStored {
+    let mut message = Message::from_row(row);
+    let author = Author { ip: &row.author_address, user: row.author_id, name: message.author.shown };
+    let links = Links {
+        base_url: &request.base_url,
+        user: row.author_id,
+        message: Some(row.id),
+        pays: request.has_payment_page,
+    };
+    let shouted = text::shouted(author, typed, links, Rules::Complete);
+    message.markup = &shouted.html;
+    message.is_edited = is_edited;
+    v1::MessageStored { text: shouted.text.clone(), sentiment: None, ..message.to_row() }
+}
+
+fn fits(row: &v1::MessageStored) -> bool {
+    row.text.len() + row.html.len() + OTHER_COLUMNS_BYTES <= ROW_BYTES_MAX
+}
+
+/// Returns the new message of `call` with the text that plugins have made of it, unless nobody could have posted that text.
+#[doc(hidden)]
+pub fn with_plugin_text(call: &Call, row: &v1::MessageStored, text: &str) -> Option<v1::MessageStored> {
+    let can_be_posted = text::is_visible(text) && !text.contains('\0') && check_message(text).is_ok();
+    (can_be_posted && said::is_said(row)).then(|| retyped(&call.request, row, text, false)).filter(fits)
+}
+
 /// Somebody who changes messages, with their rights in the forum.
 pub struct Reviser<'a> {
     request: &'a Request,
@@ -116,23 +143,13 @@ impl<'a> Reviser<'a> {
                 return Err(RevisionError::NotAuthor);
             }
             Revision::Edit(text) if Message::from_row(row).text == text => return Ok(None),
-            Revision::Edit(text) => self.edit(row, text),
+            Revision::Edit(text) => retyped(self.request, row, text, true),
             Revision::React { emoji, is_on } => self.react(row, emoji, *is_on)?,
         };
-        if revised.text.len() + revised.html.len() + OTHER_COLUMNS_BYTES > ROW_BYTES_MAX {
+        if !fits(&revised) {
             return Err(RevisionError::Full);
         }
         Ok(Some(revised).filter(|revised| revised != row))
-    }
-
-    fn edit(&self, row: &v1::MessageStored, typed: &str) -> v1::MessageStored {
-        let mut message = Message::from_row(row);
-        let author = Author { ip: &row.author_address, user: row.author_id, name: message.author.shown };
-        let (base_url, pays) = (&self.request.base_url, self.request.has_payment_page);
-        let links = Links { base_url, user: row.author_id, message: Some(row.id), pays };
-        let shouted = text::shouted(author, typed, links, Rules::Complete);
-        (message.markup, message.is_edited) = (&shouted.html, true);
-        v1::MessageStored { text: shouted.text.clone(), sentiment: None, ..message.to_row() }
     }
 
     fn react(

@@ -5,7 +5,7 @@
 
 use std::{
     io,
-    net::SocketAddr,
+    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket},
     sync::Arc,
     time::{Duration, SystemTime},
 };
@@ -19,6 +19,8 @@ use tokio::{
     net::{TcpListener, TcpStream},
     time::timeout,
 };
+
+use crate::outgoing_proxy::OutgoingProxy;
 
 /// How long a connection may take, with the TLS on it. From a machine that has no power or is out of reach nothing comes back: TCP would
 /// wait for two minutes, and TLS for ever. Most callers are less patient.
@@ -73,6 +75,7 @@ pub struct Io {
     rng: Arc<Mutex<StdRng>>,
     refusals: Refusals,
     machine: Option<u64>,
+    outgoing_proxy: Option<Arc<OutgoingProxy>>,
 }
 
 impl Io {
@@ -90,6 +93,7 @@ impl Io {
             rng: Arc::new(Mutex::new(rng)),
             refusals: Refusals::default(),
             machine: None,
+            outgoing_proxy: None,
         }
     }
 
@@ -118,6 +122,17 @@ impl Io {
     /// The same outside with another way to connect.
     pub fn with_dial(self, dial: Arc<Dial>) -> Self {
         Self { dial, ..self }
+    }
+
+    /// Makes connections to other people's web servers try this proxy first.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_outgoing_proxy(self, proxy: OutgoingProxy) -> Self {
+        Self { outgoing_proxy: Some(Arc::new(proxy)), ..self }
+    }
+
+    pub(crate) fn outgoing_proxy(&self) -> Option<&OutgoingProxy> {
+        self.outgoing_proxy.as_deref()
     }
 
     /// Returns the counts of what this machine has refused for lack of resources.
@@ -173,6 +188,16 @@ pub async fn connect(authority: &str) -> io::Result<TcpStream> {
     Ok(stream)
 }
 
+/// Returns the address that stands for all of this machine's: those of IPv4, and those of IPv6 if one socket can have both.
+#[doc(hidden)]
+pub fn all_addresses() -> IpAddr {
+    // Connecting a UDP socket sends nothing. It fails if the socket is for IPv6 only.
+    let both = UdpSocket::bind((Ipv6Addr::UNSPECIFIED, 0)).and_then(|socket| {
+        socket.connect((Ipv4Addr::LOCALHOST.to_ipv6_mapped(), socket.local_addr()?.port()))
+    });
+    if both.is_ok() { Ipv6Addr::UNSPECIFIED.into() } else { Ipv4Addr::UNSPECIFIED.into() }
+}
+
 /// A TCP socket that accepts.
 pub struct TcpAcceptor(pub TcpListener);
 
@@ -182,6 +207,11 @@ impl Acceptor for TcpAcceptor {
             let (stream, from) = self.0.accept().await?;
             // Requests and answers are small and wait for one another: Nagle adds 40 ms to every tenth of them.
             stream.set_nodelay(true)?;
+            // A socket for both families reports an IPv4 client with an IPv6 address.
+            let from = match from.ip().to_canonical() {
+                ip if ip.is_ipv4() => SocketAddr::new(ip, from.port()),
+                _ => from,
+            };
             Ok((Box::new(stream) as BoxedConnection, from))
         })
     }

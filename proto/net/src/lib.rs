@@ -8,6 +8,8 @@ pub mod admin_token;
 pub mod buckets;
 pub mod callers;
 pub mod channel;
+#[doc(hidden)]
+pub mod direct_reads;
 pub mod disk;
 pub mod doctor;
 pub mod forwarded;
@@ -17,6 +19,8 @@ pub mod join_code;
 pub mod log_filter;
 mod machine;
 pub mod mysql;
+#[doc(hidden)]
+pub mod outgoing_proxy;
 pub mod passes;
 #[doc(hidden)]
 pub mod paths;

@@ -29,16 +29,30 @@ impl Passes {
 
     /// One that holds until then, in Unix seconds.
     pub fn make(&self, until: u64) -> Secret {
-        let until = until.to_be_bytes();
-        let code = hmac::sign(self.key(), &until);
-        Secret::from(HEXLOWER.encode(&[&until[..], code.as_ref()].concat()))
+        self.make_with(until, [])
+    }
+
+    /// Makes one that also carries a `note`, which its holder can read and cannot change.
+    #[doc(hidden)]
+    pub fn make_with<const BYTES: usize>(&self, until: u64, note: [u8; BYTES]) -> Secret {
+        let said = [&until.to_be_bytes()[..], &note].concat();
+        let code = hmac::sign(self.key(), &said);
+        Secret::from(HEXLOWER.encode(&[&said, code.as_ref()].concat()))
     }
 
     /// Whether this is one, and still holds `now`, in Unix seconds.
     pub fn know(&self, shown: &[u8], now: u64) -> bool {
-        let Ok(bytes) = HEXLOWER.decode(shown) else { return false };
-        let Some((until, code)) = bytes.split_first_chunk::<UNTIL_BYTES>() else { return false };
-        now < u64::from_be_bytes(*until) && hmac::verify(self.key(), until, code).is_ok()
+        self.read::<0>(shown, now).is_some()
+    }
+
+    /// Returns the end and the note of a pass that still holds.
+    #[doc(hidden)]
+    pub fn read<const BYTES: usize>(&self, shown: &[u8], now: u64) -> Option<(u64, [u8; BYTES])> {
+        let bytes = HEXLOWER.decode(shown).ok()?;
+        let (said, code) = bytes.split_at_checked(UNTIL_BYTES + BYTES)?;
+        let until = u64::from_be_bytes(*said.first_chunk()?);
+        let note = *said.last_chunk()?;
+        (now < until && hmac::verify(self.key(), said, code).is_ok()).then_some((until, note))
     }
 
     /// Takes some 20 ms, once.

@@ -147,6 +147,10 @@ kinds! {
         "the archive is not current";
     ArchiveIncomplete = "archive_incomplete", NotUrgent, AddPeer, "hubctl invite --archive-only",
         "the archive relies on volunteers who are offline";
+    RotationUnfinished = "rotation_unfinished", Urgent, ReadLog, "hubctl rotate --all",
+        "a rotation of the secrets has not finished";
+    FormerKey = "former_key", NotUrgent, CheckArchive, "hubctl archive status",
+        "a former recovery key still opens some peers' archives";
     NewerData = "newer_data", NotUrgent, CheckArchive, "hubctl archive reclaim PEER",
         "a peer has data that a recovery has lost";
     BackupOverdue = "backup_overdue", NotUrgent, BackUp, "hubctl backup DIR",

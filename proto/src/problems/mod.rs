@@ -7,13 +7,16 @@ mod kinds;
 mod older_hubs;
 mod requests;
 
-use std::fmt::Display;
+use std::{fmt::Display, time::Duration};
 
 pub use self::{
     kinds::{Action, Kind, Urgency},
     requests::{Extent, Request, refusals_in_words},
 };
 use crate::{ids::PeerId, v1};
+
+/// A hub reads its own files and writes them again within this time, unless its disk hangs. The hub that asks the others waits so long.
+pub const HUB_FILES_CHECKED_WITHIN: Duration = Duration::from_secs(100);
 
 impl Kind {
     /// Makes a problem with this kind's usual urgency and remedy.

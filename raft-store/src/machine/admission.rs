@@ -233,7 +233,7 @@ impl HubState {
 
     /// Whether a scope can have another entry of this kind and size.
     pub fn has_room_in(&self, scope: Scope, kind: Kind, bytes: u64) -> bool {
-        let ((count, used), (count_max, bytes_max)) = (self.sites.usage(scope, kind), kind.limits());
+        let (_, used) = self.sites.usage(scope, kind);
         let all_max = self.bounds.sites_bytes_max;
         // The last of the table is kept for small sites, and the very last for moderators, so that no site takes it from the others.
         let share = match kind.is_by_visitors() {
@@ -241,7 +241,14 @@ impl HubState {
             true if used < all_max / 4096 => all_max / 32 * 31,
             true => all_max / 8 * 7,
         };
-        count < count_max && used + bytes <= bytes_max && self.sites.bytes() + bytes <= share
+        self.is_within_own_limits(scope, kind, bytes) && self.sites.bytes() + bytes <= share
+    }
+
+    /// Returns whether a scope's own limits allow another entry, however full the table of all sites is.
+    pub(super) fn is_within_own_limits(&self, scope: Scope, kind: Kind, bytes: u64) -> bool {
+        let (count, used) = self.sites.usage(scope, kind);
+        let (count_max, bytes_max) = kind.limits();
+        count < count_max && used + bytes <= bytes_max
     }
 
     /// Returns whether a site's inbox takes a private message. If it is full, the oldest one leaves it, and stays in its forum.

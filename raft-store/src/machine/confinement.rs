@@ -26,6 +26,12 @@ impl HubState {
         self.peer(peer).is_some_and(Peer::is_trusted)
     }
 
+    /// Returns whether the operator lets the plugins of listed and trusted peers change the texts of messages.
+    #[doc(hidden)]
+    pub const fn plugins_change_texts(&self) -> bool {
+        self.plugins_change_texts
+    }
+
     /// The trusted peers that are not removed.
     pub fn trusted_peers(&self) -> impl Iterator<Item = &Peer> {
         self.peers().filter(|peer| peer.is_trusted() && peer.state != PeerState::Removed)

@@ -112,6 +112,12 @@ impl HubState {
         own.filter_map(|session| SessionKey::parse(&session.id))
     }
 
+    /// Returns all sessions of a user, also those that have ended with a password.
+    #[doc(hidden)]
+    pub fn sessions_of_user(&self, user: u32) -> impl Iterator<Item = &v1::SessionRecord> {
+        self.sessions.of_user(user).filter_map(|key| self.sessions.get(&key)).map(AsRef::as_ref)
+    }
+
     /// The messages that a user has begun and not finished, shown or not.
     pub fn unfinished_of(&self, user: u32) -> impl Iterator<Item = (ForumId, MessageId)> {
         let own = self.open_messages.iter().filter(move |(_, message)| message.author == Some(user));

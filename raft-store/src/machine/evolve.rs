@@ -120,16 +120,24 @@ pub(super) enum Change {
     SiteEntryStored(Arc<Entry>),
     /// One is gone.
     SiteEntryRemoved(Key),
+    /// A site has other extras.
+    SiteExtrasStored(Scope, Box<v1::SiteExtras>),
     /// What an erasure or a scrub changes.
     Erasure(ErasureChange),
     /// Volunteers must scrub old rows from their files, or have done so.
     OldPlaintextSet(OldPlaintext),
     /// Status has something more or less to remember.
     RemindersSet(Reminders),
+    /// Whether plugins may change the texts of messages.
+    PluginTextsAllowed(bool),
+    /// The operator has chosen to serve anybody, or has taken that back.
+    OpenByChoice(bool),
     /// Those of a forum's `rows` that were plain at record `as_of` have been stored again, encrypted.
     ForumEncrypted { forum: ForumId, rows: EncryptedRows, as_of: u64 },
-    /// A cluster that has not encrypted anything takes the key of the one that it restores.
-    MessageKeyAdopted(MessageKey),
+    /// The key of private messages, or the list of its former keys, is another one.
+    MessageKeySet(MessageKey),
+    /// What is known about the other secrets has changed.
+    SecretsSet(v1::Secrets),
     /// The hubs take over the list of an older forum's subscribers.
     SubscribersAdopted { forum: ForumId, list: v1::ForumSubscribers },
     /// The log's time is set back, or confirmed.
@@ -220,11 +228,15 @@ pub(super) fn evolve(state: &mut HubState, change: Change, events: &mut Vec<Even
         Change::SaidAgain(record) => say_again(state, record, events),
         Change::SiteEntryStored(entry) => state.sites.store(entry),
         Change::SiteEntryRemoved(key) => state.sites.remove(&key),
+        Change::SiteExtrasStored(site, extras) => state.sites.store_extras(site, *extras),
         Change::Erasure(change) => erasure::evolve(state, change),
         Change::OldPlaintextSet(left) => state.old_plaintext = left,
         Change::RemindersSet(reminders) => state.reminders = reminders,
+        Change::PluginTextsAllowed(is_allowed) => state.plugins_change_texts = is_allowed,
+        Change::OpenByChoice(is_open) => state.is_open_by_choice = is_open,
         Change::ForumEncrypted { forum, rows, as_of } => encryption::finish_pass(state, forum, rows, as_of),
-        Change::MessageKeyAdopted(key) => state.message_key = Some(key),
+        Change::MessageKeySet(key) => state.message_key = Some(key),
+        Change::SecretsSet(secrets) => state.secrets = secrets,
         Change::SubscribersAdopted { forum, list } => subscribers::adopt(state, forum, list),
         Change::Clock(change) => clock::evolve(state, change),
         Change::BoundsSet(bounds) => state.bounds = bounds,

@@ -107,7 +107,7 @@ pub(super) fn decide(state: &HubState, command: &v1::CountImages) -> Vec<Change>
 }
 
 /// The message, unless it has been deleted since it was read.
-fn if_shown(state: &HubState, found: &v1::NamingMessage) -> Option<(MessageId, ForumId)> {
+pub(super) fn if_shown(state: &HubState, found: &v1::NamingMessage) -> Option<(MessageId, ForumId)> {
     let (id, forum) = (found.message_id, state.forum(ForumId::new(found.forum_id)?)?);
     let known = state.known_messages(forum.id).filter(|known| known.is_complete());
     let is_deleted = state.tombstones.has_message(forum.key, id)

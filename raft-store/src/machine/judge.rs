@@ -49,6 +49,16 @@ pub fn completed(
     complete(&call_of(record, task)?, Session::of(task.session.as_deref()), fact, repetition)
 }
 
+/// Returns the message of a task with the text that plugins have made of it. Only a hub asks this, before it proposes.
+#[doc(hidden)]
+pub fn changed_by_plugins(
+    record: &Record,
+    message: &v1::MessageStored,
+    text: &str,
+) -> Option<v1::MessageStored> {
+    loop_atomjump::with_plugin_text(&call_of(record, record.task()?)?, message, text)
+}
+
 impl HubState {
     /// Whether the same author has said the same in this forum just before this time.
     pub fn was_said(&self, forum: ForumId, at: HubTime, message: &v1::MessageStored) -> bool {

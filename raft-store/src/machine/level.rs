@@ -146,8 +146,21 @@ pub(super) const STEPS_BACK: u32 = 30;
 /// From here on the state remembers undecryptable messages and the rhythm of backups, for the status.
 #[doc(hidden)]
 pub const REMINDERS: u32 = loop_proto::extension::REMINDERS_LEVEL;
+/// From here on a new request for a link replaces the mail that waits.
+pub(super) const RENEWED_MAIL: u32 = 32;
+/// From here on a restore brings the details of forums and accounts, imported images can be adopted, and plugins may change texts.
+#[doc(hidden)]
+pub const MOVES: u32 = loop_proto::extension::MOVES_LEVEL;
+/// From here on the first author of the front page's forum does not become its owner.
+pub(super) const UNOWNED_FRONT_PAGE: u32 = 32;
+/// From here on secrets can be rotated, and a logout or a retired key ends what it has granted.
+#[doc(hidden)]
+pub const ROTATION: u32 = MOVES;
+/// From here on a site can have an appearance, opening hours and saved replies.
+#[doc(hidden)]
+pub const SITE_EXTRAS: u32 = MOVES;
 /// The newest level that this version knows.
-pub const KNOWN: u32 = 31;
+pub const KNOWN: u32 = 32;
 
 /// The highest number of a bound that hubs know below [`LASTING_UPLOADS`].
 pub const EARLY_BOUNDS_LAST: u32 = 32;

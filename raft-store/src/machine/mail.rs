@@ -1,7 +1,7 @@
 //! Mail that is due: what was asked for, and how far subscribers have been told of messages.
 //!
-//! Whoever sends one has claimed it here, so that nobody else does. Never knows an address, nor what a mail says: both are looked up by
-//! whoever sends it.
+//! A *claim* takes a mail out of this list, or moves that position on. The leader makes it once the mail server has taken the mail, or
+//! once the notices of a message are in the outbox. This file never knows an address, nor what a mail says.
 
 use std::collections::BTreeMap;
 
@@ -85,15 +85,22 @@ impl Mail {
         self.told
     }
 
-    /// Whether one of this kind waits for this account already.
-    pub(super) fn is_asked(&self, mail: &AskMail) -> bool {
-        self.asked.values().any(|asked| asked.mail.account == mail.account && asked.mail.kind == mail.kind)
+    /// Returns whether the mail with this number still waits.
+    #[doc(hidden)]
+    pub fn is_waiting(&self, number: u64) -> bool {
+        self.asked.contains_key(&number)
+    }
+
+    /// Returns the number of the mail of this kind that waits for this account.
+    pub(super) fn number_of(&self, mail: &AskMail) -> Option<u64> {
+        let is_same = |asked: &AskedMail| asked.mail.account == mail.account && asked.mail.kind == mail.kind;
+        self.asked().find(|(_, asked)| is_same(asked)).map(|(number, _)| number)
     }
 
     /// Whether nobody has claimed this one yet, nor one behind it.
     pub(super) fn is_due(&self, claim: ClaimMail) -> bool {
         match claim {
-            ClaimMail::Asked(number) => self.asked.contains_key(&number),
+            ClaimMail::Asked(number) => self.is_waiting(number),
             ClaimMail::Message(told) => told > self.told,
         }
     }

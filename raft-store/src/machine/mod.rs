@@ -12,6 +12,8 @@ mod archive;
 pub mod aside;
 pub mod attendance;
 pub mod authors;
+#[doc(hidden)]
+pub mod backup_fates;
 pub mod bounds;
 mod clock;
 pub mod command;
@@ -33,6 +35,7 @@ pub mod fingerprints;
 pub mod forum;
 mod forum_index;
 pub mod gap;
+mod hosting;
 pub mod image_counts;
 mod invariants;
 mod inventory;
@@ -64,6 +67,7 @@ pub mod replica;
 mod resumption;
 mod roles;
 mod row_forms;
+mod secrets;
 pub mod sessions;
 pub mod settable;
 mod shared;
@@ -97,9 +101,13 @@ pub use fingerprints::{Fingerprint, KnownMessages};
 pub use forum::{Access, Forum};
 pub use forum_index::Holdings;
 pub use gap::{Donor, Gap};
+#[doc(hidden)]
+pub use hosting::Hosting;
 pub use inventory::PersonalData;
 pub use invitations::{Invitation, InvitationStatus};
 pub use join_codes::JoinCodes;
+#[doc(hidden)]
+pub use judge::changed_by_plugins;
 pub use judge::{completed, judge, repeats};
 pub use jumps::Clock;
 use level::needed;

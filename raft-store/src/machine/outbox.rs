@@ -150,10 +150,15 @@ impl HubState {
         queued(queue, key, now, v1::Notification { at_s: now.seconds(), ..notification })
     }
 
+    /// Returns the entry that puts a notification at this position of a queue. Stored twice, it is there once.
+    #[doc(hidden)]
+    pub fn queued_at(&self, queue: Queue, position: u64, notification: v1::Notification) -> Entry {
+        queued(queue, queue.key(position, notification.message_id), self.now, notification)
+    }
+
     /// The entry that has a queued notification in another queue of its site. It keeps its position, so it has its old key if it returns.
     pub fn moved_to(&self, to: Destination, key: Key, notification: v1::Notification) -> Entry {
-        let queue = Queue { site: key.scope, to };
-        queued(queue, queue.key(Queue::position(&key), notification.message_id), self.now, notification)
+        self.queued_at(Queue { site: key.scope, to }, Queue::position(&key), notification)
     }
 
     fn destinations(
@@ -216,7 +221,10 @@ impl HubState {
 fn queued(queue: Queue, key: Key, now: HubTime, notification: v1::Notification) -> Entry {
     let entry = Entry::new(queue.site, key.id, Value::Notification(Box::new(notification)));
     let waits_s = match queue.to {
-        Destination::Mail(_) | Destination::Confirmation(_) | Destination::Alert(_) => MAIL_WAITS_S,
+        Destination::Mail(_)
+        | Destination::Confirmation(_)
+        | Destination::Alert(_)
+        | Destination::Subscriber(_) => MAIL_WAITS_S,
         Destination::Push(_) => PUSH_WAITS_S,
         Destination::Failed(_) => FAILED_KEPT_S,
         // The leader gives these up, and tells the owner.

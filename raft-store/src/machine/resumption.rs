@@ -209,7 +209,7 @@ impl HubState {
 ///
 /// Two recoveries may know nothing of each other, and share only the clock. So the ids follow a counter that runs at [`IDS_PER_MS`], and
 /// the later recovery leaves the earlier one all ids that the counter has passed between them. That would use up 32 bits in five days,
-/// so whole cycles of the counter are left out. `docs/limits.md` says when ids can repeat because of that.
+/// so whole cycles of the counter are left out. `docs/design/archive.md` says when ids can repeat because of that.
 fn first_id_after_loss(next: u64, max: u32, since_ms: u64, now_ms: u64) -> u64 {
     let left = u64::from(max).saturating_sub(next);
     // With a power of two, sources that have used different numbers of ids agree on the cycle.

@@ -25,7 +25,7 @@ pub const PORTIONS: usize = PARTS;
 /// Most forums whose passwords one session holds.
 const GRANTS_MAX: usize = 64;
 
-/// What a session costs in memory besides its data: record, strings, two indexes' entries.
+/// What a session counts for besides its data: about its record, strings and entries in indexes. It decides evictions, so it must not change.
 const SESSION_OVERHEAD_BYTES: u64 = 320;
 
 impl Keyed for SessionKey {
@@ -72,6 +72,7 @@ impl Visitor {
 pub struct Sessions {
     by_id: SharedMap<SessionKey, Session>,
     by_age: PackedMap<(HubTime, SessionKey), ()>,
+    by_user: PackedMap<(u32, SessionKey), ()>,
     bytes: u64,
 }
 
@@ -101,6 +102,13 @@ impl Sessions {
         self.by_id.of_part(portion).map(|(_, session)| session.record.as_ref())
     }
 
+    /// The keys of one user's sessions.
+    pub(super) fn of_user(&self, user: u32) -> impl Iterator<Item = SessionKey> {
+        let lowest = SessionKey::parse(",").expect("a comma is the lowest character of a key");
+        let entries = self.by_user.iter_from((user, lowest)).map(|(entry, ())| *entry);
+        entries.take_while(move |(of, _)| *of == user).map(|(_, key)| key)
+    }
+
     /// Some of them, others in each round.
     pub(super) fn sample(&self, round: u64) -> impl Iterator<Item = &Session> {
         self.by_id.sample(round).map(|(_, session)| session)
@@ -110,8 +118,20 @@ impl Sessions {
         self.by_id.iter().map(|(_, session)| session)
     }
 
+    pub(super) fn with_keys(&self) -> impl Iterator<Item = (&SessionKey, &Session)> {
+        self.by_id.iter()
+    }
+
     pub(super) fn store(&mut self, id: SessionKey, session: Session) {
-        self.remove(&id);
+        // Most changes of a session keep its user.
+        let user = session.record.user_id;
+        let earlier_user = self.take(&id).map(|earlier| earlier.record.user_id);
+        if earlier_user != Some(user) {
+            if let Some(earlier_user) = earlier_user {
+                self.by_user.remove(&(earlier_user, id));
+            }
+            self.by_user.insert((user, id), ());
+        }
         self.bytes += bytes(&session.record);
         self.by_age.insert((session.stored_at, id), ());
         self.by_id.insert(id, session);
@@ -165,10 +185,17 @@ impl Sessions {
 
     /// Forgets one: what it does next, it does as a new one.
     pub(super) fn remove(&mut self, id: &SessionKey) {
-        if let Some(session) = self.by_id.remove(id) {
-            self.bytes -= bytes(&session.record);
-            self.by_age.remove(&(session.stored_at, *id));
+        if let Some(session) = self.take(id) {
+            self.by_user.remove(&(session.record.user_id, *id));
         }
+    }
+
+    /// Removes a session from everything but the index by user.
+    fn take(&mut self, id: &SessionKey) -> Option<Session> {
+        let session = self.by_id.remove(id)?;
+        self.bytes -= bytes(&session.record);
+        self.by_age.remove(&(session.stored_at, *id));
+        Some(session)
     }
 
     pub(super) fn check(&self) -> Result<(), &'static str> {
@@ -177,6 +204,12 @@ impl Sessions {
         };
         if self.by_id.len() != self.by_age.len() || !self.by_id.iter().all(indexed) {
             return Err("the index of sessions by age is wrong");
+        }
+        let has_user = |(id, session): (&SessionKey, &Session)| {
+            self.by_user.get(&(session.record.user_id, *id)).is_some()
+        };
+        if self.by_id.len() != self.by_user.len() || !self.by_id.iter().all(has_user) {
+            return Err("the index of sessions by user is wrong");
         }
         if self.iter().map(|session| bytes(&session.record)).sum::<u64>() != self.bytes {
             return Err("the sessions' bytes are miscounted");

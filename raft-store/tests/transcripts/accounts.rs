@@ -432,9 +432,9 @@ fn each_mail_is_sent_by_whoever_claims_it_first_and_what_waits_outlives_a_restar
     hubs.told(ask()).unwrap();
     let mut hubs = Hubs { state: snapshot::decode(&snapshot::encode(&hubs.state)).unwrap(), ..hubs };
     let waiting: Vec<u64> = hubs.state.mail().asked().map(|(number, _)| number).collect();
-    assert_eq!(waiting, [1], "one is enough");
+    assert_eq!(waiting, [2], "the second request replaces the first, whose mail may be on its way");
 
-    let claim = || Body::ClaimMail(v1::ClaimMail { asked: 1, ..Default::default() });
+    let claim = || Body::ClaimMail(v1::ClaimMail { asked: 2, ..Default::default() });
     hubs.told(claim()).unwrap();
     // The same proposal again: its hub did not hear the answer.
     hubs.commands -= 1;

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { launch } from './chromium.mjs';
 import { DESKTOP, isFaultless, keyboardReachesAll, PHONE, watchForFaults } from './dashboard_checks.mjs';
+import { worksBehindNginx } from './dashboard_proxy.mjs';
 import { Server } from './dashboard_server.mjs';
 import { Program } from './program.mjs';
 
@@ -38,9 +39,8 @@ async function open(page, name) {
  */
 async function logsInOnce(page, link) {
   await page.goto(link, { waitUntil: 'commit' });
-  await sees(page, '#setup-count', '0 of 5');
-  const home = page.url();
-  assert.equal(new URL(home).hash, '#/setup');
+  await sees(page, '#setup-count', '0 of 6');
+  assert.equal(new URL(page.url()).hash, '#/setup');
 
   await page.goto('about:blank');
   const cookies = await page.context().cookies();
@@ -54,7 +54,61 @@ async function logsInOnce(page, link) {
   await isFaultless(page, DESKTOP);
 
   await page.context().addCookies(cookies);
-  await page.goto(home);
+  await page.goto(link, { waitUntil: 'commit' });
+  await sees(page, '#setup-count', '0 of 6');
+}
+
+/** @param {Page} page */
+async function choosesOwnSites(page) {
+  await sees(page, '#hosting-state', 'Until you choose');
+  await isFaultless(page, PHONE);
+  await press(page, 'Save the choice');
+  await sees(page, '#hosting-state', 'only your own sites');
+  await sees(page, '#setup-count', '1 of 6');
+}
+
+/** @param {Page} page */
+async function opensToAnybody(page) {
+  await open(page, 'Set-up');
+  await page.locator('#step-hosting').evaluate((step) => step.setAttribute('open', ''));
+  await page.getByLabel('Anybody’s').check();
+  await press(page, 'Save the choice');
+  await sees(page, '#hosting-state', 'Anybody can use');
+}
+
+/**
+ * @param {Page} page
+ * @param {Server} server
+ */
+async function raisesAQuotaAndResetsAPassword(page, server) {
+  await server.hubctl('bounds', 'set', 'sites=1');
+  await open(page, 'Overview');
+  await page.getByRole('link', { name: 'Raise the quota' }).press('Enter');
+  await sees(page, '#quota-about', 'It is 1 now');
+  await page.getByLabel('New value').fill('50');
+  await press(page, 'Raise the quota');
+  await sees(page, '#quota-said', 'sites is now 50');
+
+  await open(page, 'Sites');
+  await page.getByText('Reset a password').click();
+  await page.getByLabel('The account’s e-mail address').fill(OWNER);
+  await press(page, 'Make a new password');
+  const password = await valueOf(page, 'Password');
+  await isFaultless(page, PHONE);
+  await press(page, 'I have passed it on');
+  return password;
+}
+
+/**
+ * @param {Page} page
+ * @param {Server} server
+ */
+async function downloadsABackupThatRestores(page, server) {
+  await open(page, 'Backup');
+  const [download] = await Promise.all([page.waitForEvent('download'), press(page, 'Download a backup')]);
+  await sees(page, '#backup-age', 'The last verified backup is');
+  const restored = await server.restoreElsewhere(await download.path());
+  assert.match(await (await fetch(`${restored}/api/v1/messages?forum=allotments`)).text(), /The first message creates a forum/);
 }
 
 /**
@@ -68,14 +122,14 @@ async function createsSite(page) {
   await isFaultless(page, DESKTOP);
   await press(page, 'Create the site');
   const password = await valueOf(page, 'Owner’s password');
-  await sees(page, '#setup-count', '1 of 5');
+  await sees(page, '#setup-count', '2 of 6');
 
   await open(page, 'Sites');
   await sees(page, '#sites', SITE);
   await open(page, 'Set-up');
   assert.equal(await valueOf(page, 'Owner’s password'), password, 'The password survives navigation.');
 
-  const address = await page.locator('#site-task a').innerText();
+  const address = await page.locator('#site-task p a').innerText();
   await press(page, 'I have saved the password');
   return { address, password };
 }
@@ -102,7 +156,7 @@ async function copiesSnippet(page) {
   const snippet = await valueOf(page, 'Snippet');
   assert.match(snippet, /^<script .*embed\.js/);
   await press(page, 'Copy');
-  await sees(page, '#setup-count', '2 of 5');
+  await sees(page, '#setup-count', '3 of 6');
   assert.equal(await clipboard.evaluate((api) => api.readText()), snippet);
 }
 
@@ -130,7 +184,7 @@ async function turnsOnArchive(page, server) {
 
   await page.getByLabel('Type the key').fill(key.toLowerCase().replaceAll('-', ' '));
   await press(page, 'Turn on the archive');
-  await sees(page, '#setup-count', '3 of 5');
+  await sees(page, '#setup-count', '4 of 6');
 }
 
 /**
@@ -153,7 +207,7 @@ async function invitesVolunteerAndSendsMail(page, server) {
   await sees(page, '#archive-state', 'current on 1 machine');
   await page.keyboard.type('example.org\n');
 
-  await sees(page, '#setup-count', '5 of 5');
+  await sees(page, '#setup-count', '6 of 6');
   assert.ok(server.mails.some((mail) => /^To:.*operator@example\.org/m.test(mail)), server.mails.join('\n'));
   assert.equal(await valueOf(page, 'Or the command'), command, 'The invitation outlasts its step.');
   await isFaultless(page, PHONE);
@@ -274,16 +328,21 @@ try {
   const faults = watchForFaults(page, new URL(link).origin);
 
   await logsInOnce(page, link);
+  await choosesOwnSites(page);
   const account = await createsSite(page);
   await copiesSnippet(page);
   await turnsOnArchive(page, server);
   await invitesVolunteerAndSendsMail(page, server);
+  account.password = await raisesAQuotaAndResetsAPassword(page, server);
   await ownerLogsIn(await context.newPage(), account);
   await managesVolunteers(page);
   await isWarnedBeforeAPause(page);
 
+  await opensToAnybody(page);
   const visitor = await Program.arrive(new URL(account.address).origin, 'allotments');
   await visitor.says('The first message creates a forum.');
+  await downloadsABackupThatRestores(page, server);
+  await worksBehindNginx(browser, server);
   await visitsEachScreen(page);
   await showsTwoHundredVolunteers(page);
   // Chromium logs the refusals of the two links and of the mistyped key.

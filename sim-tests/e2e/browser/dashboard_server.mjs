@@ -68,6 +68,8 @@ export class Server {
   mails = [];
   /** This is what all programs have printed. */
   log = '';
+  /** Visitors reach the hub here. */
+  url = '';
 
   #programs;
   #smtp = createServer((socket) => receiveMail(socket, this.mails));
@@ -118,16 +120,26 @@ export class Server {
     throw new Error(`The hub has ended without printing "${prefix}".`);
   }
 
+  async #mailOptions() {
+    return ['--smtp-url', `smtp://${await listen(this.#smtp)}`, '--mail-from', 'chat@example.org'];
+  }
+
   /** Starts a new server, and returns the login link that it prints. */
-  async start() {
-    const smtp = await listen(this.#smtp);
+  async start({ sendsMail = true } = {}) {
     const [http, grpc, ops] = freeAddresses(this.#programs, 3);
+    this.url = `http://${http}`;
     this.#hubOptions = [
-      '--standalone', '--data-dir', 'server', '--http-listen', http, '--grpc-listen', grpc, '--ops-listen', ops,
-      '--smtp-url', `smtp://${smtp}`, '--mail-from', 'chat@example.org', '--public-url', `http://${http}`,
+      '--standalone', '--data-dir', 'server', '--http-listen', http, '--grpc-listen', grpc, '--ops-listen', ops, '--public-url', this.url,
+      ...(sendsMail ? await this.#mailOptions() : []),
     ];
     const line = await this.#startHub('login ');
     return line.slice(line.indexOf('http'));
+  }
+
+  async restartWithMail() {
+    await kill(this.#running.get('loop-hub'));
+    this.#hubOptions.push(...await this.#mailOptions());
+    await this.#startHub('Ready.');
   }
 
   /**
@@ -138,6 +150,32 @@ export class Server {
     const [program, ...options] = command.split(' ');
     assert.equal(program, 'loop-peer');
     this.#spawn(program, [...options, '--data-dir', 'peer', '--name', name]);
+  }
+
+  /** @param {string[]} words */
+  hubctl(...words) {
+    return execFileSync(join(this.#programs, 'hubctl'), ['--data-dir', 'server', ...words], { cwd: this.folder, encoding: 'utf8' });
+  }
+
+  freeAddress() {
+    return freeAddresses(this.#programs, 1)[0];
+  }
+
+  /**
+   * Restores a downloaded backup into a second server, and returns that server's URL.
+   * @param {string} file
+   */
+  async restoreElsewhere(file) {
+    const [http, grpc, ops] = freeAddresses(this.#programs, 3);
+    const options = ['--standalone', '--data-dir', 'second', '--http-listen', http, '--grpc-listen', grpc, '--ops-listen', ops];
+    const hub = spawn(join(this.#programs, 'loop-hub'), options, { cwd: this.folder, stdio: ['ignore', 'pipe', 'ignore'], timeout: LIFETIME_MS });
+    this.#running.set('second hub', hub);
+    for await (const line of createInterface({ input: hub.stdout })) {
+      if (line === 'Ready.') break;
+    }
+    execFileSync('tar', ['--extract', '--file', file], { cwd: this.folder });
+    await this.#run('hubctl', ['--data-dir', 'second', 'restore', 'loop-backup']);
+    return `http://${http}`;
   }
 
   /** Kills the hub and deletes its data, once the peer has all of it. */

@@ -5,7 +5,7 @@ import { clientOf, PASSWORD } from './api.mjs';
 import { act } from './conversation.mjs';
 import { FIREFOX, hubs } from './people.mjs';
 import { token } from './site.mjs';
-import { confirms, DESKTOP, isFine, linkIn, PHONE } from './support.mjs';
+import { confirms, DESKTOP, isFine, linkIn, PHONE, savesName } from './support.mjs';
 
 const [OLGA, MAX] = ['olga@tea.example', 'max@tea.example'];
 
@@ -51,12 +51,6 @@ export async function opens(someone, words) {
   await someone.comesToFront();
   await someone.page.locator('.row').filter({ hasText: words }).click();
   await someone.item(words).first().waitFor();
-}
-
-async function savesName({ page }, name) {
-  await page.locator('#nameless input').fill(name);
-  await page.locator('#nameless input').press('Enter');
-  await page.locator('#who').filter({ hasText: name }).waitFor({ state: 'attached' });
 }
 
 const hasTitle = ({ page }, title) => page.waitForFunction((wanted) => document.title === wanted, title);
@@ -132,7 +126,7 @@ async function keepsDrafts({ olga }) {
   await olga.page.reload();
   await olga.sees('green tea');
   assert.equal(await draftOf(olga), 'Half an answer');
-  assert.equal(await olga.page.locator('#nameless').isVisible(), false);
+  assert.equal(await olga.page.locator('#who').textContent(), 'Olga');
 }
 
 async function searches({ olga }) {
@@ -325,7 +319,8 @@ async function usesKeysAndAPhone({ olga }) {
     await page.locator(`${stop}:focus-within`).waitFor();
   }
   await press('ArrowDown');
-  await opensDuringARefresh(page, ids[1]);
+  // Firefox's driver cannot read the body of a request, and so cannot delay that one.
+  await (FIREFOX ? press('Enter') : opensDuringARefresh(page, ids[1]));
   await olga.place.locator('#message:focus').waitFor();
   await press('Escape');
   await isOn(ids[1]);

@@ -222,6 +222,9 @@ async function mendsAWebhook({ olga, front, desk }) {
     await api(await guest(), 'messages', { forum: `${desk.id}/chat`, name: 'Ben', text: `Order ${status}` });
     await eventually(`failed with ${status}`, async () => hasFailed(await hook()));
   }
+  // If the page has this address already, a browser does not load it again. Only a phone folds the notices.
+  await page.goto('about:blank');
+  await page.setViewportSize(PHONE);
   await page.goto(`${front}/sites#${desk.id}`);
   await page.locator('#notices summary').click();
   await page.getByText('A webhook has failed').waitFor();
@@ -253,6 +256,7 @@ async function hearsOfATypo({ olga, cleo, desk }) {
   await olga.page.locator('#tabs button').first().click();
   await olga.page.locator('.row').filter({ hasText: 'matcha' }).click();
   await olga.page.getByText('Mail to their address could not be delivered').waitFor();
+  olga.place = olga.page.frameLocator('.conversation iframe');
   await olga.sees('matcha');
   await isFine(olga, 'typo-for-team');
   await cleo.page.locator('#contact-email').fill('cleo@home.example');

@@ -1,22 +1,9 @@
 // Ann opens a forum, subscribes to it, and so reads what visitors write to the forum's owners. Cleo, another visitor, does not, until Ann
 // lets her. Ann deletes what does not belong there, and ends the discussion.
 import assert from 'node:assert/strict';
-import { readFile } from 'node:fs/promises';
-import { FIREFOX } from './people.mjs';
+import { downloaded } from './downloads.mjs';
 
 const CODE = 'if a<b and c>d then Vec<String>';
-
-async function downloaded({ page }) {
-  // Firefox's driver does not report downloads, so there the file is read before it is saved.
-  await page.evaluate(() => {
-    const real = URL.createObjectURL;
-    URL.createObjectURL = (blob) => real(window.saved = blob);
-  });
-  const coming = FIREFOX ? page.waitForFunction(() => window.saved) : page.waitForEvent('download');
-  await page.locator('#download').click();
-  const file = await coming;
-  return FIREFOX ? file.evaluate((blob) => blob.text()) : readFile(await file.path(), 'utf8');
-}
 
 export default async (person, { email }) => {
   const [ann, ben, cleo] = [await person('Ann'), await person('Ben'), await person('Cleo')];
@@ -66,7 +53,7 @@ export default async (person, { email }) => {
 
   // Each takes along what they may read.
   await cleo.place.locator('#settings-open').click();
-  const file = await downloaded(cleo);
+  const file = await downloaded(cleo.page, () => cleo.page.locator('#download').click());
   const hasAll = [CODE, 'welcome', 'the last word', "sum;'=1+1, '@A1"].every((words) => file.includes(words));
   assert.ok(hasAll && !file.includes('for the owners'), file);
   await cleo.place.locator('#settings-close').click();

@@ -121,7 +121,9 @@ export class Person {
     page.on('pageerror', ({ message }) => {
       // Firefox reports as errors what a policy forbids, that it keeps no cookie for a frame of another site, and that a hub is away.
       const isHubAway = hasKilledHubs && /^Firefox can.t establish a connection|CORS request did not succeed/.test(message);
-      if (!isHubAway && !/^Cookie .* cross-site context/.test(message)) {
+      // Firefox asks for an icon by itself, also on a page whose policy allows no pictures.
+      const isOwnIcon = /\(img-src\) at \S+\/favicon\.ico /.test(message);
+      if (!isHubAway && !isOwnIcon && !/^Cookie .* cross-site context/.test(message)) {
         someone.troubles.push(`${message.includes('violates the following directive') ? 'policy' : 'error'}: ${message}`);
       }
     });

@@ -72,10 +72,10 @@ export default async (person, { email }) => {
   assert.deepEqual(await faults(desk), []);
   await ben.say('see https://ben.example');
   await ben.place.locator('#waiting').filter({ hasText: 'approval' }).waitFor();
-  await press('Inbox');
-  // On a phone, the notices are folded below the list.
-  await page.getByText('Notices (2)').click();
+  await press('Set-up');
+  await page.getByText('Hear of new messages').click();
   await page.getByText('This server cannot send mail').waitFor();
+  await press('Inbox');
   await press('To moderate (2)');
   await page.getByText('Reported').waitFor();
   assert.deepEqual(await faults(desk), []);

@@ -1,9 +1,9 @@
 // A guest asks at a support desk, on a phone, and leaves. The absent owner gets a mail and a webhook, and answers. The guest gets a mail, and
 // goes on at a computer. Another guest sees none of it. With SCREENSHOTS=folder, each view is saved there.
 import assert from 'node:assert/strict';
-import { readFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { faults } from './accessible.mjs';
+import { downloaded } from './downloads.mjs';
 import { hubs, PATIENCE } from './people.mjs';
 
 const { LOOP_SINK: SINK, SCREENSHOTS } = process.env;
@@ -44,6 +44,14 @@ export async function isFine(someone, name, sizes = [PHONE, DESKTOP]) {
   }
 }
 
+export async function savesName({ page }, name) {
+  await page.locator('#account summary').click();
+  await page.locator('#own-name input').fill(name);
+  await page.locator('#own-name input').press('Enter');
+  await page.locator('#who').filter({ hasText: name }).waitFor({ state: 'attached' });
+  await page.locator('#account summary').click();
+}
+
 export default async (person) => {
   const [olga, ann, annAtHome, ben] = [await person('Olga'), await person('Ann'), await person('Ann at home'), await person('Ben')];
   const { page } = olga;
@@ -61,18 +69,21 @@ export default async (person) => {
   await page.getByLabel('Support desk').check();
   await isFine(olga, 'create');
   await press('Make the site');
-  await page.getByLabel('Position').selectOption('inline');
-  const preview = page.frameLocator('.preview');
-  await preview.locator('#chat iframe').waitFor();
-  await page.getByLabel('Position').selectOption('bottom-left');
-  await preview.locator('.left .opener').waitFor();
+  await page.locator('#line').waitFor();
+  await press('Embed');
+  await page.getByRole('heading', { name: 'Your line' }).waitFor();
+  await page.getByLabel('Inside the page').check();
+  assert.match(await page.locator('#line').inputValue(), /^<div id="chat">.* data-target="#chat"/s);
+  await page.getByLabel('Inside the page').uncheck();
   await isFine(olga, 'embed');
   const shop = `<html lang="en"><meta name="viewport" content="width=device-width"><title>Shop</title><main><h1>Shop</h1></main>${await page.locator('#line').inputValue()}`;
 
   await press('Notifications');
   await page.getByText('You get no mail until').waitFor();
   await confirms(olga, 'olga@example.org');
-  await page.getByLabel('Wait before a mail').evaluate((select) => select.add(new Option('1', '1', true, true)));
+  // No owner wants so short a wait, so the page does not offer it.
+  await page.getByLabel('Wait before a mail').evaluate((select) => select.add(new Option('one second', '1')));
+  await page.getByLabel('Wait before a mail').selectOption('1');
   await page.getByRole('button', { name: 'Save' }).last().click();
   await said('Saved.');
   await page.getByLabel('Address of the receiver').fill(`${SINK}/hook/shop`);
@@ -116,8 +127,7 @@ export default async (person) => {
   const events = await (await fetch(`${SINK}/hook/shop`, { method: 'PUT', body: secret })).json();
   assert.deepEqual(events.map(({ body }) => [body.type, body.data.message?.text]), [['test', undefined], ['message.private', QUESTION]]);
   await page.setViewportSize(DESKTOP);
-  await page.locator('#nameless input').fill('Olga');
-  await page.locator('#nameless input').press('Enter');
+  await savesName(olga, 'Olga');
   await olga.place.locator('#who').filter({ hasText: 'Olga' }).waitFor({ state: 'attached' });
   await isFine(olga, 'answer');
   await olga.say('We **do**, on Mondays.');
@@ -155,7 +165,6 @@ export default async (person) => {
     await isFine(olga, tab.toLowerCase());
   }
   await press('Settings');
-  const [file] = await Promise.all([page.waitForEvent('download'), press('Export the site')]);
-  const exported = JSON.parse(await readFile(await file.path(), 'utf8'));
+  const exported = JSON.parse(await downloaded(page, () => press('Export the site')));
   assert.deepEqual(exported.forums.map(({ messages }) => messages.length), [3, 1]);
 };

@@ -218,6 +218,23 @@ async function loseHubOfChat(page, link) {
   await waitForPeerOfDesk(link, own.hub);
 }
 
+/** @param {Page} page */
+async function showsButtonsWithThePicture(page) {
+  await page.setViewportSize({ width: 390, height: 740 });
+  await page.locator('#step-failover .opener').click();
+  const order = page.getByRole('button', { name: /^Stop hub/ });
+  await order.waitFor();
+  await page.locator('#picture').evaluate((picture) => picture.scrollIntoView({ block: 'end' }));
+  const [button, tour, picture] = await Promise.all([order, page.locator('#tour'), page.locator('#picture')].map((one) => one.boundingBox()));
+  if (process.env.SCREENSHOTS) {
+    await page.screenshot({ path: `${process.env.SCREENSHOTS}/tour-390.png` });
+  }
+  assert.ok(button.y >= 0 && button.y + button.height <= tour.y + tour.height, 'the button is in view');
+  assert.ok(picture.y >= tour.y + tour.height && picture.y + picture.height <= 741, `the whole picture is in view: ${JSON.stringify([tour, picture])}`);
+  await page.locator('#step-write .opener').click();
+  await page.setViewportSize(LAPTOP);
+}
+
 /** @type {(browser: Browser, link: URL) => Promise<void>} */
 async function takeTour(browser, link) {
   const context = await browser.newContext({ viewport: LAPTOP, reducedMotion: 'reduce' });
@@ -233,6 +250,7 @@ async function takeTour(browser, link) {
   await page.locator('#health.is-ok').waitFor();
   assert.equal(new URL(page.url()).hash, '', 'the token leaves the address bar');
 
+  await showsButtonsWithThePicture(page);
   await writeAndFailOver(page, link);
   await sleepAndDrain(page, link);
   await answerCustomer(page);

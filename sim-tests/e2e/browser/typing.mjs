@@ -1,5 +1,6 @@
 // Ann types: Ben sees that somebody does. She stops, or sends, or is lost: he sees it no more.
 import assert from 'node:assert/strict';
+import { FIREFOX } from './people.mjs';
 
 const NOTICES = /\/api\/v1\/typing/;
 const LOST_AFTER = 330_000; // milliseconds
@@ -28,6 +29,11 @@ export default async (person) => {
   await ann.place.locator('#message').press('Enter');
   await ben.sees('I wonder whether it works');
   await isGone();
+
+  // The rest picks requests by their bodies, which Firefox's driver cannot read.
+  if (FIREFOX) {
+    return;
+  }
 
   // She stops while she is offline for a moment, comes back and sends. That she has stopped is said no more.
   let removals = 0;

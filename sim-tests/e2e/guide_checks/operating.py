@@ -184,17 +184,14 @@ def move_forum_to_volunteer(guides: Guides, system: LocalSystem) -> None:
 
 
 def export_to_atomjump(guides: Guides, shell: Shell) -> None:
-    """Exports the forums of the volunteer's stopped peer, and loads those of a backup into AtomJump's tables."""
+    """Exports the forums of the volunteer's stopped peer, and moves the whole server into AtomJump's tables."""
     page = "docs/atomjump/import.md"
     shell.run_all(guides.commands(page, "export my-site"))
     shell.run("grep --count INSERT my-site.sql forums/*.sql && rm -r forums")
-    shell.run(guides.one(page, "hubctl backup forums"))
 
     run_sql(shell, "CREATE DATABASE atomjump")
     run_sql(shell, (REPOSITORY / "peer/src/backend/php/atomjump.sql").read_text(), "atomjump")
-    run_sql(shell, guides.one(page, "ALTER TABLE"), "atomjump")
-    shell.run(guides.one(page, "cat forums"))
-    shell.run(guides.one(page, "accounts list --sql"))
+    shell.run_all(guides.commands(page, "hubctl move-out"))
     run_sql(shell, "SELECT var_shouted FROM tbl_ssshout", "--default-character-set=utf8mb4 atomjump", prints=EMOJI_MESSAGE)
     run_sql(shell, "SELECT var_email FROM tbl_user", "atomjump", prints=EMAIL)
 
@@ -205,15 +202,15 @@ def import_from_atomjump(guides: Guides, shell: Shell) -> None:
     new = shell.second_terminal("import")
     new.write(".my.cnf", (shell.folder / ".my.cnf").read_text())
     new.write("images/im/upl7-1.jpg", "an image")
-    new.examples["/var/lib/imported"] = str(new.folder / "imported")
-    new.run_all(guides.commands(page, "/var/lib/imported"))
+    address = "http://old.example/images/im/upl7-1.jpg"
+    run_sql(shell, f"UPDATE tbl_ssshout SET var_shouted = CONCAT(var_shouted, ' {address}')", "atomjump")
 
     system = LocalSystem(new, 'make run DEMO=no ARGS="--hubs 1 --peers 1"')
     new.run_all(guides.commands(page, "umask 077"))
-    new.run(guides.one(page, "hubctl import"))
-    new.run(guides.one(page, "static publish"))
     system.require_message(EMOJI_MESSAGE)
     eventually(lambda: new.run("curl --fail http://127.0.0.1:8080/images/im/upl7-1.jpg", "an image"))
+    # The server has these forums by now, so it skips them.
+    new.run_all(guides.commands(page, "export --for-hubs"))
     new.close()
 
 

@@ -253,7 +253,8 @@ async function balanced() {
   await new Promise((resolve) => balancer.listen(0, '127.0.0.1', resolve));
   HUBS.push(`http://127.0.0.1:${balancer.address().port}`);
   const watcher = await new Client(1).as('watcher');
-  await Promise.all(['1.4.5', '2.5.0', '4.8.4'].map(async (version) => {
+  const versions = ['1.4.5', '2.5.0', '4.8.4'];
+  await Promise.all(versions.map(async (version) => {
     const client = await new Client(HUBS.length, { version, transport: 'polling' }).as(`Zoë ${version}`);
     await client.sees('watcher');
     for (let n = 0; n < 20; n += 1) client.say(`Zoë ${version}`, 'watcher', `${version} ${n}`);
@@ -262,6 +263,8 @@ async function balanced() {
     client.close();
   }));
   assert.equal(watcher.messages.length, 60, 'each once');
+  // A client that polls says goodbye through the balancer. Without that, its lists would wait for it until it misses a ping.
+  await watcher.misses(...versions.map((version) => `Zoë ${version}`));
   watcher.close();
   HUBS.pop();
   balancer.close();

@@ -42,6 +42,8 @@ API: dict[str, dict[str, object]] = {
     **{f"DELETE messages/ID{path}?forum={FORUM}": {} for path in ["/reactions/%F0%9F%91%8D", ""]},
     **{line: {} for line in ["GET messages", "GET events", "POST images"]},
     "POST site": {"forum": FORUM, "action": {"status": {}}},
+    **{f"GET {route}?site=0aaaaaaaaaaaaaaa": {} for route in ["settings", "appearance"]},
+    "PATCH settings": {"site": "0aaaaaaaaaaaaaaa", "settings": {}},
     "POST login": {"email": "ann@example.org", "password": "correct horse"},
     "GET me": {},
     "POST password-reset": {"email": "ann@example.org"},

@@ -86,7 +86,15 @@ fn compare_headers(capture: &Capture, ours: &Answer, differences: &mut Vec<Strin
         // Ours goes along with no other site's page, which PHP leaves to browsers.
         let ours =
             ours.all(name).into_iter().map(|value| without_date(name, value).replace("; samesite=lax", ""));
-        let ours: Vec<String> = ours.collect();
+        let mut ours: Vec<String> = ours.collect();
+        // Where AtomJump lets a cache keep an answer, a hub adds `no-store`.
+        if name == "cache-control" && !theirs.iter().any(|rule| rule.contains("no-store")) {
+            ours = ours
+                .iter()
+                .filter(|rule| *rule != "no-store")
+                .map(|rule| rule.replace("no-store, ", ""))
+                .collect();
+        }
         // A file has its own date; and what peers hold may be cached.
         let is_file = !capture.path().ends_with(".php");
         if ours != theirs && !is_file {

@@ -166,3 +166,13 @@ async fn a_post_without_the_expected_effect_gets_a_warning() -> Result<()> {
     }
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_visitor_without_a_name_has_the_same_one_everywhere() -> Result<()> {
+    let hub = Installation::standalone().await?;
+    let visitor = Person::new(&hub.url, "", 2)?;
+    let id = visitor.write("room", "hello").await?;
+    let message = visitor.call(&format!("GET messages/{id}?forum=room"), "").await?;
+    assert_eq!(visitor.call("GET me", "").await?["name"], message["author"]["name"]);
+    Ok(())
+}

@@ -34,7 +34,7 @@ impl Key {
         Self::typed(hub.done("archive on").await?["recovery_key"].as_str().context("no key")?)
     }
 
-    fn typed(text: &str) -> Result<Self> {
+    pub fn typed(text: &str) -> Result<Self> {
         let file = NamedTempFile::new()?;
         fs::write(&file, text.to_lowercase().replace('-', " "))?;
         Ok(Self(file))
@@ -56,7 +56,7 @@ impl Key {
     }
 
     /// Whether whoever has the key finds a text in a peer's copy. Pieces that no head leads to could hide one.
-    async fn reveals(&self, peer: &Installation, text: &str) -> Result<bool> {
+    pub async fn reveals(&self, peer: &Installation, text: &str) -> Result<bool> {
         let (cipher, copy) =
             (Cipher::new(&RecoveryKey::read(self.0.path())?), Folder::of_peer(&peer.data_dir()));
         let generation =

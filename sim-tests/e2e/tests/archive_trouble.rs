@@ -199,7 +199,11 @@ async fn the_old_key_brings_back_a_server_that_was_lost_right_after_a_change_of_
     hub.kill().await?;
     let group = fs::read_to_string(hub.data_dir().join("group.toml"))?;
     let old = group.lines().find_map(|line| line.strip_prefix("group-secret = ")).context("no secret")?;
-    hub.start(&format!("--group-secret {} --group-secret-old {}", random_text(33), old.trim_matches('"')))?;
+    hub.start(&format!(
+        "--group-secret {} --group-secrets-revoked {}",
+        random_text(33),
+        old.trim_matches('"')
+    ))?;
     reports(&hub, 5, "the group secret has changed").await;
 
     lose(&mut hub, scrap.path()).await?;

@@ -47,6 +47,11 @@ async fn an_operator_sets_up_a_server_in_the_dashboard_and_recovers_it_with_that
 }
 
 #[tokio::test]
+async fn an_owner_makes_the_chat_their_own() -> Result<()> {
+    browser::run_script("brand", &binary("loop-hub").with_file_name("")).await
+}
+
+#[tokio::test]
 async fn a_newcomer_takes_the_whole_tour_of_the_demonstration() -> Result<()> {
     browser::run_script("tour", &binary("loop-local").with_file_name("")).await
 }

@@ -94,6 +94,9 @@ async fn a_clock_that_was_ahead_leaves_no_trace() -> Result<()> {
     }
     assert!(shop.is_banned().await?);
     shop.hub.done("erase wait").await?;
+    let last_read =
+        shop.owner.call(&format!("GET messages?forum={}&limit=1", shop.forum), "").await?["messages"][0]
+            .take();
 
     fs::remove_file(shop.hub.data_dir().with_extension("tomorrow"))?;
     shop.status_says(0, "").await;
@@ -110,6 +113,12 @@ async fn a_clock_that_was_ahead_leaves_no_trace() -> Result<()> {
     })
     .await;
     assert!(shop.owner.read(&shop.forum).await?[0].contains("from today"));
+    let marker = [
+        ("passcode", shop.forum.as_str()),
+        ("after", &last_read["id"].to_string()),
+        ("at", &last_read["at"].to_string()),
+    ];
+    assert_eq!(shop.owner.get("unread", &marker).await?.json()["count"], 1);
     assert!(shop.is_banned().await?);
     // A later scrub must not pass for done because of the one from tomorrow.
     shop.hub.done("erase wait").await?;

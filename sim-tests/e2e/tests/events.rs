@@ -96,6 +96,16 @@ async fn staff_follow_a_whole_site_and_pages_hear_of_their_status() -> Result<()
         assert_eq!(page.next(&["status", "heartbeat"]).await?["type"], "status");
     }
 
+    hub.done("forum close --name elsewhere --yes").await?;
+    ann.write(&forums[1], "goodbye").await?;
+    let last = whole.next(CHANGES).await?;
+    assert_eq!(last["message"]["text"], "goodbye", "a forum of no site concerns nobody here");
+    hub.done(&format!("forum close --name {} --yes", forums[1])).await?;
+    assert_eq!(whole.next(&["reset", "heartbeat"]).await?["type"], "reset");
+    let cursor = last["cursor"].as_str().context("no cursor")?;
+    let mut resumed = guard.follow(&format!("site={site}&cursor={cursor}")).await?;
+    assert_eq!(resumed.next(&["reset", "heartbeat"]).await?["type"], "reset");
+
     let user = ann.act(&site, "", json!({"show": {}})).await?["sites"][0]["bots"][0]["user_id"].clone();
     ann.act(&site, "", json!({"revoke_bot": {"user_id": user}})).await?;
     ann.write(&forums[0], "not for the bot").await?;

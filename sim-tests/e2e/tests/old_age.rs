@@ -43,7 +43,7 @@ async fn import_forum(hub: &Installation) -> Result<()> {
 
 async fn wait_for_queue_below(database: &Connection, most: u32) {
     eventually("indexed", PATIENCE, || async {
-        let queued: u32 = database.query_row("SELECT count(*) FROM search_queue", [], |row| row.get(0))?;
+        let queued: u32 = database.query_row("SELECT count(*) FROM word_queue", [], |row| row.get(0))?;
         ensure!(queued < most, "{queued} messages are queued");
         Ok(())
     })
@@ -76,8 +76,8 @@ async fn every_word_and_name_is_found_after_a_kill_while_the_index_was_built() -
 
     // As an earlier release leaves it.
     database.execute_batch(
-        "DROP TRIGGER search_insert; DROP TRIGGER search_update; DROP TRIGGER search_delete; \
-         DROP TABLE search_index; DROP TABLE search_queue; \
+        "DROP TRIGGER word_insert; DROP TRIGGER word_update; DROP TRIGGER word_delete; \
+         DROP TABLE word_index; DROP TABLE word_queue; DROP TABLE word_forums; DROP TRIGGER word_after_downgrade; \
          DROP TRIGGER name_insert; DROP TRIGGER name_delete; DROP TABLE name_spellings; DROP INDEX ssshout_by_name",
     )?;
     hub.start("")?;
@@ -99,7 +99,7 @@ async fn every_word_and_name_is_found_after_a_kill_while_the_index_was_built() -
     assert_eq!(mark_for(&hub, "Writer 20500").await?, "➁", "a peer's execution knows them too");
 
     assert_eq!(hub.done("check").await?["indexes_rebuilt"], json!([]));
-    database.execute("DELETE FROM search_index WHERE rowid = ?1", [found["messages"][0]["id"].as_i64()])?;
+    database.execute("DELETE FROM word_index WHERE rowid = ?1", [found["messages"][0]["id"].as_i64()])?;
     let checked = hub.done("check").await?;
     assert_eq!((&checked["indexes_rebuilt"], &checked["bad_copies"]), (&json!([1]), &json!([])));
     assert_eq!(get(&hub, &format!("search?forum={FORUM}&q=HUBAR")).await?["messages"][0]["text"], "rhubarb");

@@ -161,6 +161,11 @@ async fn a_forum_comes_to_a_volunteers_own_server_and_goes_and_nothing_is_lost_w
     tell("a forum comes to a PHP and goes, while people write", moves).await;
     tell("its PHP executes what is written there", its_php_executes(&system, &server, &forum)).await;
     tell("a program is told that a plugin has hidden its message", a_plugin_hides(&system, &forum)).await;
+    tell(
+        "no plugin of an untrusted peer changes a text",
+        untrusted_plugins_change_nothing(&system, &server, &forum),
+    )
+    .await;
     let falls = each_part_falls(&mut system, &mut server, &forum, &mut kept);
     tell("PHP, database and peer fall in the middle of writing", falls).await;
     tell("a plugin's script answers a browser", a_plugins_script_answers(&system, &forum)).await;
@@ -170,8 +175,11 @@ async fn a_forum_comes_to_a_volunteers_own_server_and_goes_and_nothing_is_lost_w
     )
     .await;
     tell("erased bytes leave AtomJump's tables", its_tables_are_scrubbed(&system, &server, &forum)).await;
-    let private = plugins_see_private_messages_only_if_trusted(&system, &server, &forum);
+    // The peer with the PHP has lost `forum` to another one by its fall. It is the only one that may hold this forum.
+    let confined = unique("ajps_confined_");
+    let private = plugins_see_private_messages_only_if_trusted(&system, &server, &forum, &confined);
     tell("plugins see private messages once the operator allows it", private).await;
+    tell("plugins of a trusted peer change texts", trusted_plugins_change_texts(&system, &confined)).await;
     system.assert_nobody_fell();
     Ok(())
 }
@@ -217,8 +225,11 @@ async fn its_tables_are_scrubbed(system: &System, server: &OwnServer, forum: &st
     let ann = Speaker::arrive(&system.hub(0), forum).await?;
     let id = ann.post("Ann", "erased-4c1e", 0).await?;
     ann.post("Ann", "kept-4c1e", 0).await?;
-    server.follows(system, forum).await;
-    assert!(server.has_bytes("erased-4c1e"));
+    // The hubs may answer a post before this peer has it.
+    eventually("in the tables", SOON, || async {
+        expect::ensure(server.has_bytes("erased-4c1e") && server.has_bytes("kept-4c1e"), String::new)
+    })
+    .await;
     done(system, 0, &format!("erase message --name {forum} {id} --yes")).await?;
     done(system, 0, "erase wait").await?;
     assert_eq!([server.has_bytes("erased-4c1e"), server.has_bytes("kept-4c1e")], [false, true]);
@@ -357,6 +368,7 @@ async fn plugins_see_private_messages_only_if_trusted(
     system: &System,
     server: &OwnServer,
     forum: &str,
+    confined: &str,
 ) -> Result<()> {
     let ann = Person::new(&system.hub(0), "Ann", 1)?;
     ann.write(forum, "who is there?").await?;
@@ -388,15 +400,57 @@ async fn plugins_see_private_messages_only_if_trusted(
     let refused = ann.get("plugins/help/say.php", &[("passcode", &at_desk)]).await?;
     assert!(refused.status == 503 && refused.body.contains("private"), "{refused:?}");
 
-    let confined = unique("ajps_confined_");
     done(system, 0, &format!("confine allow {NAME}")).await?;
     done(system, 0, &format!("confine forum {confined}")).await?;
     eventually("seen by the plugins", SOON, || async {
-        let posted = whisper(&confined).await?;
+        let posted = whisper(confined).await?;
         let asked = ask_script().await?;
         ensure!(posted.json()["code"] == "HIDDEN" && asked.body.contains("psst"), "{posted:?}, {asked:?}");
         Ok(())
     })
     .await;
+    Ok(())
+}
+
+/// Posts a text, and returns it as readers get it.
+async fn as_published(person: &Person, forum: &str, text: &str) -> Result<String> {
+    let id = person.write(forum, text).await?;
+    let message = person.call(&format!("GET messages/{id}?forum={forum}"), "").await?;
+    ensure!(message["edited"] != true, "{message}");
+    Ok(message["text"].as_str().context("no text")?.to_owned())
+}
+
+async fn untrusted_plugins_change_nothing(system: &System, server: &OwnServer, forum: &str) -> Result<()> {
+    let ann = Person::new(&system.hub(0), "Ann", 1)?;
+    done(system, 0, "plugin-texts on").await?;
+    eventually("seen by the PHP", SOON, || async {
+        let before = server.executed();
+        let typed = unique("untrusted :) ");
+        assert_eq!(as_published(&ann, forum, &typed).await?, typed);
+        ensure!(server.executed() > before);
+        Ok(())
+    })
+    .await;
+    Ok(())
+}
+
+async fn trusted_plugins_change_texts(system: &System, forum: &str) -> Result<()> {
+    let hub = system.hub(0);
+    let ann = Person::new(&hub, "Ann", 1)?;
+    // A PHP that was too slow changes nothing.
+    eventually("changed", SOON, || async {
+        let mark = unique("m");
+        let changed = as_published(&ann, forum, &format!("{mark} :) <b>&lt;</b> (tea)")).await?;
+        ensure!(changed == format!("{mark} 🙂 <b>&lt;</b>  {hub}/api/plugins/faces/tea.png"), "{changed}");
+        Ok(())
+    })
+    .await;
+    let markup = ann.read(forum).await?.concat();
+    assert!(!markup.contains("onerror") && !markup.contains("<b>"), "{markup}");
+    assert_eq!(as_published(&ann, forum, "(nothing)").await?, "(nothing)");
+    operator::verify(system, forum).await?;
+
+    done(system, 0, "plugin-texts off").await?;
+    assert_eq!(as_published(&ann, forum, "off :)").await?, "off :)");
     Ok(())
 }

@@ -20,19 +20,19 @@ use crate::{
 };
 
 /// `browser/push_service.mjs`.
-struct Service {
+pub struct Service {
     url: String,
     _process: Child,
 }
 
 /// A subscription there, and at a hub.
-struct Device {
+pub struct Device {
     id: Value,
     asked: Value,
 }
 
 impl Service {
-    async fn start() -> Result<Self> {
+    pub async fn start() -> Result<Self> {
         let port = free_ports(1, &[])?[0];
         let script = concat!(env!("CARGO_MANIFEST_DIR"), "/e2e/browser/push_service.mjs");
         let process = Command::new("node").arg(script).arg(port.to_string()).kill_on_drop(true).spawn()?;
@@ -48,7 +48,7 @@ impl Service {
         Ok(client(PATIENCE).put(format!("{}/{name}", self.url)).body(key).send().await?.json().await?)
     }
 
-    async fn device(&self, person: &Person, site: &str, name: &str) -> Result<Device> {
+    pub async fn device(&self, person: &Person, site: &str, name: &str) -> Result<Device> {
         let mut asked = self.subscription(person, site, name).await?;
         asked["name"] = name.into();
         person.act(site, "", json!({"subscribe_push": asked})).await?;
@@ -74,7 +74,7 @@ impl Device {
         Ok(self.pushes().await?.iter().any(|push| push["notice"]["body"] == text))
     }
 
-    async fn gets(&self, text: &str) -> Value {
+    pub async fn gets(&self, text: &str) -> Value {
         eventually(&format!("pushed {text:?}"), PATIENCE, || async {
             let pushes = self.pushes().await?;
             let found = pushes.iter().find(|push| push["notice"]["body"] == text);

@@ -24,7 +24,7 @@ pub async fn back_up(hub: &Installation, folder: &Path, name: &str) -> Result<St
     Ok(backup)
 }
 
-async fn configure(owner: &Person, forum: &str, setting: (&str, &str)) -> Result<()> {
+pub async fn configure(owner: &Person, forum: &str, setting: (&str, &str)) -> Result<()> {
     let answer = owner
         .form("confirm.php", &[("passcode", forum), ("email-opt", &owner.email()), setting], &[])
         .await?;

@@ -217,6 +217,32 @@ async fn flood_is_held_while_a_newcomer_with_a_proof_and_known_visitors_write() 
         "import { solve } from './hub/web/chat/core/proof.js'; console.log(await solve(process.argv[1]));";
     let proof = node(script, &[challenge.header("loop-challenge")])?;
     assert_eq!(ben.say(&forum, "hello", &[("proof", &proof)]).await?.verdict(), "shown");
+
+    // A program that has no idempotency key gets one message for its proof.
+    let cy = Person::new(&hub.url, "Cy", 3)?;
+    let post = async |text: &str, proof: &str| {
+        cy.api_with(
+            "POST messages",
+            &[("loop-proof", proof)],
+            json!({"forum": forum, "text": text}).to_string(),
+        )
+        .await
+    };
+    let mut challenge = post("hello", "ask").await?;
+    for number in 200.. {
+        if challenge.status == 428 {
+            break;
+        }
+        // The site's budget has refilled meanwhile, so Cy's message needed no proof.
+        ensure!(number < 300, "{challenge:?}");
+        Person::new(&hub.url, "Spam", number)?.say(&forum, "spam", &[]).await?;
+        challenge = post("hello", "ask").await?;
+    }
+    let proof = node(script, &[challenge.header("loop-challenge")])?;
+    let taken = post("hello", &proof).await?;
+    assert_eq!(taken.status, 201, "{taken:?}");
+    assert_eq!(post("hello", &proof).await?.json()["id"], taken.json()["id"]);
+
     ann.post(&forum, "the owner needs none").await?;
     ann.act(&site, "", json!({"dismiss_held": {}})).await?;
     assert_eq!(ann.inbox(&site).await?, [] as [Value; 0]);

@@ -64,7 +64,7 @@ async fn a_forum_is_opened_right_after_a_stall_that_has_parted_hub_and_anchor() 
         kill_process(pid, Signal::STOP)?;
         sleep(Duration::from_secs(3)).await;
         kill_process(pid, Signal::CONT)?;
-        ann.write(forum, "hello").await?;
+        ann.write(forum, "hello").await.with_context(|| hub.log())?;
     }
     assert!(hub.log().contains("was silent"), "{}", hub.log());
     Ok(())

@@ -1,4 +1,4 @@
-//! A forum's subscribers get their mail, also if the forum's peers are offline when it is due.
+//! A forum's subscribers get their mail, also if the forum's peers are offline when it is due, or the hub crashes.
 //! A backup has no subscriber whom a volunteer has made up.
 
 use anyhow::{Result, ensure};
@@ -11,6 +11,16 @@ use serde_json::json;
 
 use crate::sink::Sink;
 
+/// Makes somebody the owner and the subscriber of a new forum.
+///
+/// Subscribers are mailed only about the first public message after a pause, so a private one creates the forum.
+pub async fn subscribe_quietly(person: &Person, forum: &str) -> Result<()> {
+    let user = person.user().await?;
+    let note = json!({"forum": forum, "text": "a note", "to": user});
+    eventually("a peer", PATIENCE, || person.call("POST messages", &note)).await;
+    person.get("confirm.php", &[("sub", forum), ("uid", &user.to_string())]).await.map(drop)
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_subscribers_mail_waits_until_the_forum_can_be_loaded() -> Result<()> {
     let sink = Sink::start().await?;
@@ -20,12 +30,8 @@ async fn a_subscribers_mail_waits_until_the_forum_can_be_loaded() -> Result<()> 
     let mut peer = hub.add_volunteer("vera").await?;
     hub.ready().await;
 
-    // Subscribers are mailed only about the first public message after a pause, so a private one creates the forum.
     let ann = sink.confirmed(&hub, "Ann", 1).await?;
-    let user = ann.user().await?;
-    let note = json!({"forum": "garden", "text": "a note", "to": user});
-    eventually("the peer's arrival", PATIENCE, || ann.call("POST messages", &note)).await;
-    ann.get("confirm.php", &[("sub", "garden"), ("uid", &user.to_string())]).await?;
+    subscribe_quietly(&ann, "garden").await?;
 
     // The message is written while no mail can leave, and the next restart empties the hub's cache.
     hub.kill().await?;
@@ -45,6 +51,32 @@ async fn a_subscribers_mail_waits_until_the_forum_can_be_loaded() -> Result<()> 
 
     peer.start("")?;
     sink.mail_with(&ann.email(), "the roses are out").await;
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn greylisted_links_and_notices_outlast_a_crash() -> Result<()> {
+    let sink = Sink::start().await?;
+    let mut hub = sink.hub().await?;
+    let ann = sink.confirmed(&hub, "Ann", 1).await?;
+    subscribe_quietly(&ann, "garden").await?;
+    let ben = Person::new(&hub.url, "Ben", 2)?;
+
+    sink.greylist(true).await?;
+    ben.write("garden", "the roses are out").await?;
+    ben.call("POST password-reset", json!({"email": ann.email()})).await?;
+    eventually("two attempts", PATIENCE, || async {
+        let mails = sink.mails_to(&ann.email()).await?;
+        ensure!(mails.iter().filter(|mail| mail["text"].is_null()).count() >= 2, "{mails:?}");
+        Ok(())
+    })
+    .await;
+    hub.kill().await?;
+
+    sink.greylist(false).await?;
+    hub.start("")?;
+    sink.mail_with(&ann.email(), "the roses are out").await;
+    sink.mail_with(&ann.email(), "clear-pass.php").await;
     Ok(())
 }
 

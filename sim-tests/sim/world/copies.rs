@@ -210,12 +210,22 @@ impl World {
                 && self.peer_of(peer).is_none_or(|peer| !self.rotten.contains(&peer))
                 && self.is_surely_connected(peer)
                 && self.is_complete(forum, peer)?;
-            // A confined forum leaves an untrusted peer as soon as one other has it.
-            let wanted = if self.ledger.was_exposed(forum, peer) { 1 } else { self.wanted() };
+            let wanted = self.wanted_without(peer, forum, record);
             let ended = Ended { record, forum, peer, live, wanted, others };
             self.invariants.each(|invariant| invariant.on_ended(&ended));
         }
         Ok(())
+    }
+
+    /// Returns how many other copies a forum must have before this record may take it from a peer.
+    fn wanted_without(&self, peer: u32, forum: u32, record: u64) -> usize {
+        // A confined forum leaves an untrusted peer as soon as one other has it.
+        if self.ledger.was_exposed(forum, peer) {
+            return 1;
+        }
+        // It cannot have more copies than there are trusted peers, but it always keeps one.
+        let possible = self.ledger.trusted_for(forum, record).unwrap_or(usize::MAX);
+        self.wanted().min(possible.max(1))
     }
 
     fn judge_levelled(&self, forum: u32) {

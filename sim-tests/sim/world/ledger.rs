@@ -83,6 +83,8 @@ struct Inner {
     is_erasing: bool,
     /// Each is a forum, and an untrusted peer that has had a copy of it while it was confined.
     exposed: BTreeSet<(u32, u32)>,
+    /// For a confined forum and a number of trusted peers that stay, this has the newest record at which both were so.
+    confined_until: BTreeMap<(u32, usize), u64>,
     /// The position of the newest scrub.
     scrubbed_through: u64,
     /// The whole state at each index of Raft's log, if a scenario has asked for that.
@@ -142,6 +144,13 @@ impl Ledger {
     /// Returns whether this peer has had a copy of a confined forum without being trusted.
     pub(super) fn was_exposed(&self, forum: u32, peer: u32) -> bool {
         self.inner.lock().exposed.contains(&(forum, peer))
+    }
+
+    /// Returns how many trusted peers were to stay when this record was made, if the forum was confined then.
+    pub(super) fn trusted_for(&self, forum: u32, record: u64) -> Option<usize> {
+        let inner = self.inner.lock();
+        let mut seen = inner.confined_until.range((forum, 0)..=(forum, usize::MAX));
+        seen.find(|(_, until)| **until + 1 >= record).map(|((_, trusted), _)| *trusted)
     }
 
     /// Whether the group takes drafts.
@@ -300,6 +309,9 @@ impl Ledger {
             for forum in state.forums().filter(|forum| state.is_confined(forum)) {
                 let untrusted = forum.serving().filter(|peer| !state.is_trusted(*peer));
                 inner.exposed.extend(untrusted.map(|peer| (forum.id.get(), peer.get())));
+                let trusted = state.trusted_peers().filter(|peer| peer.stays()).count();
+                let until = inner.confined_until.entry((forum.id.get(), trusted)).or_default();
+                *until = state.newest().max(*until);
             }
             if let Some(kept) = &mut inner.kept_states {
                 kept.entry(applied_index).or_insert_with(|| state.clone());

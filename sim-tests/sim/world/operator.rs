@@ -83,6 +83,8 @@ pub enum Order {
     Entrust(u32),
     /// Switch the archive on.
     Archive,
+    /// Rotate the secrets of the state. The new ones follow from this number.
+    Rotate(u8),
     /// Make the only join code of a run.
     MakeJoinCode,
     /// Make that code one for an archive-only peer.
@@ -154,6 +156,7 @@ impl Desk {
                 | Order::Drafting(_)
                 | Order::EraseWithin(_)
                 | Order::Archive
+                | Order::Rotate(_)
         ));
         match order {
             Order::Move { forum, .. } => {
@@ -332,6 +335,7 @@ impl Operator {
             | Order::EraseWithin(_)
             | Order::Quota(..)
             | Order::Archive
+            | Order::Rotate(_)
             | Order::MakeJoinCode
             | Order::RestrictJoinCode
             | Order::Access { .. }
@@ -392,6 +396,11 @@ impl Operator {
                 ..Default::default()
             }),
             Order::Archive => archive_step(v1::archive_step::Step::KeyId(super::hosts::recovery_key().id())),
+            Order::Rotate(number) => v1::extension::Command::RotateSecrets(v1::RotateSecrets {
+                seed: vec![number; 32].into(),
+                scope: None,
+            })
+            .into_body(),
             Order::MakeJoinCode => command::Body::MakeJoinCode(v1::MakeJoinCode {
                 code: loop_net::join_code::hash_of_token(JOIN_CODE.as_bytes())?.to_vec().into(),
                 owner: "keeper".to_owned(),

@@ -13,7 +13,9 @@ use std::{
 use data_encoding::HEXLOWER;
 use loop_admin::AdminError;
 use loop_net::paths;
+use loop_peer::message_keys;
 use loop_proto::{import_file::PEOPLE, v1};
+use prost::Message;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
@@ -27,6 +29,8 @@ pub const CONTENTS: &str = "backup.json";
 pub const SESSIONS: &str = "sessions.loop";
 /// The ids of what was deleted and erased. Backups of earlier releases have none.
 pub const TOMBSTONES: &str = "tombstones.loop";
+/// The details of forums and accounts, as one `Details` message. Backups of releases up to 0.4.0 have none.
+pub const DETAILS: &str = "details.pb";
 
 /// What is read of [`CONTENTS`]. Backups of earlier releases lack some of it.
 #[derive(Default, Deserialize)]
@@ -42,6 +46,9 @@ pub struct Contents {
     pub ids: NextIds,
     /// The bounds that differ from a new group's, by name.
     pub bounds: BTreeMap<String, u64>,
+    /// Its `message.key` is missing or damaged. Nothing in a backup needs that file.
+    #[serde(skip)]
+    pub has_lost_key: bool,
 }
 
 impl Contents {
@@ -93,6 +100,9 @@ pub struct Kept {
     /// How its messages were verified.
     #[serde(default)]
     pub verification: Verification,
+    /// Not every visitor may read the forum, so its file keeps it shut on an AtomJump server.
+    #[serde(default)]
+    pub is_locked: bool,
 }
 
 impl Kept {
@@ -190,10 +200,19 @@ pub fn verify_only(
     };
     let done = progress("verifying files", sums.lines().count() as u64);
     let mut names = BTreeSet::new();
+    let mut has_lost_key = false;
     for line in sums.lines() {
         done.add(1);
         let (sha256, name) = line.split_once("  ").ok_or_else(|| damaged(SUMS, "a line names no file"))?;
-        if name == CONTENTS || wanted(name) {
+        if name == message_keys::FILE {
+            let file = backup.join(name);
+            has_lost_key = match hash_of(&file) {
+                Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
+                    return Err(unreadable(&file, &error));
+                }
+                hash => !hash.is_ok_and(|hash| hash == sha256),
+            };
+        } else if name == CONTENTS || wanted(name) {
             let file = backup.join(name);
             let hash = hash_of(&file).map_err(|error| {
                 if error.kind() == io::ErrorKind::PermissionDenied {
@@ -216,7 +235,16 @@ pub fn verify_only(
     let contents = Contents::of(backup).map_err(|error| damaged(CONTENTS, &error.to_string()))?;
     match contents.forums.iter().find(|kept| !names.contains(&kept.file)) {
         Some(kept) => Err(unlisted(&kept.file)),
-        None => Ok((contents, names)),
+        None => Ok((Contents { has_lost_key, ..contents }, names)),
+    }
+}
+
+/// Reads the details of a backup. One of an earlier release has none.
+pub fn read_details(backup: &Path) -> Result<v1::Details, AdminError> {
+    let file = backup.join(DETAILS);
+    match fs::read(&file).and_then(|bytes| Ok(v1::Details::decode(&bytes[..])?)) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(v1::Details::default()),
+        details => details.map_err(|error| unreadable(&file, &error)),
     }
 }
 

@@ -3,13 +3,14 @@
 use std::path::PathBuf;
 
 use loop_proto::v1;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// Most remarks on what was left out that are shown, and most forums.
 pub const REMARKS_MAX: usize = 1000;
 
 /// What `hubctl import` shows.
-#[derive(Debug, Default, Serialize)]
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct ImportReport {
     /// Unset: all of it had been taken before.
     pub imported: Option<Totals>,
@@ -26,14 +27,14 @@ pub struct ImportReport {
 }
 
 /// A forum, as it is known here.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, Deserialize)]
 pub struct Taken {
     pub forum: u32,
     pub title: String,
 }
 
 /// Since the file's beginning.
-#[derive(Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Totals {
     pub forums: u64,
     pub messages: u64,

@@ -4,6 +4,7 @@
 //! so a backup can be read without the key. It has the key all the same, for a recovery from the folders of peers.
 
 pub mod files;
+mod locks;
 pub mod report;
 
 use std::{
@@ -27,6 +28,7 @@ use loop_proto::{
     v1::site_entry::Value,
     v1::{self, import_part::Kind as Part},
 };
+use prost::Message;
 use sha2::{Digest, Sha256};
 use tokio::{task::spawn_blocking, time::sleep};
 
@@ -35,7 +37,9 @@ use self::{
     report::{BackupReport, Missing},
 };
 use crate::{
-    folder::{CONTENTS, Kept, NextIds, Previous, SESSIONS, SUMS, TOMBSTONES, Verification, index::INDEX},
+    folder::{
+        CONTENTS, DETAILS, Kept, NextIds, Previous, SESSIONS, SUMS, TOMBSTONES, Verification, index::INDEX,
+    },
     import::batch::Batch,
     progress::Progress,
 };
@@ -85,13 +89,18 @@ impl NewBackup<'_> {
         // A hub answers this only once it has all that was acknowledged, so no forum below looks unchanged that is not.
         let is_current = !self.without_majority && FileBackup::published(admin, false).await.is_ok();
         let (forums, _) = admin.forums(None, u32::MAX).await?;
-        let key = MessageKey::from_bytes(&patiently(async || admin.exchange_message_key(&[]).await).await?);
+        let key = message_key(admin).await?;
         let mut report =
             self.copy_forums(admin, &forums, key.as_ref(), previous.as_ref().filter(|_| is_current)).await?;
+        // The secrets may have been rotated meanwhile.
+        let key = message_key(admin).await?;
         // After the copies: no forum is without a password or an image that it got meanwhile, and no number in them is above these.
         let sites = patiently(async || admin.site_entries().await).await?;
         let (accounts, forums) = patiently(async || admin.for_backup().await).await?;
         self.drop_closed(&mut report, &forums);
+        let details = patiently(async || admin.details().await).await?.unwrap_or_default();
+        locks::set(self.dir, &mut report.forums, &forums, &details)
+            .map_err(|error| unwritable(self.dir, &error))?;
         // After the accounts, so that no session is from before its account's password.
         let sessions = patiently(async || admin.sessions().await).await?;
         let tombstones = patiently(async || admin.tombstones().await).await?;
@@ -123,8 +132,14 @@ impl NewBackup<'_> {
         let concluded = people(accounts, forums, sites).and_then(|people| {
             let sessions = visitors(sessions.unwrap_or_default())?;
             let tombstones = file_of(tombstones.into_iter().map(Part::Tombstones))?;
-            let files =
-                [(SESSIONS, &sessions[..]), (TOMBSTONES, &tombstones), (PEOPLE, &people), (INDEX, &index)];
+            let details = details.encode_to_vec();
+            let files = [
+                (SESSIONS, &sessions[..]),
+                (TOMBSTONES, &tombstones),
+                (DETAILS, &details),
+                (PEOPLE, &people),
+                (INDEX, &index),
+            ];
             let key = key.as_ref().map(message_keys::line);
             let key_file = key.as_ref().map(|line| (message_keys::FILE, line.as_bytes()));
             self.conclude(&report, key_file.into_iter().chain(files).collect(), sums)
@@ -187,6 +202,7 @@ impl NewBackup<'_> {
     async fn keep(&self, admin: &Admin, forum: u32, key: Option<&MessageKey>) -> Result<Made, AdminError> {
         let (mut tries, mut damaged) = (0, None);
         let mut broke_off = false;
+        let mut key = key.cloned();
         let made = loop {
             tries += 1;
             // A hub breaks off a copy with false subscribers or texts. A correction needs room on its disk, so it is not the first choice.
@@ -195,9 +211,11 @@ impl NewBackup<'_> {
                 Some(_) => CopyForm::Stored,
                 None => CopyForm::Plain,
             };
-            match self.copy(admin, forum, key, form).await {
+            match self.copy(admin, forum, key.as_ref(), form).await {
                 Ok(kept) if kept.verification == Verification::Damaged && tries < TRIES => {
                     damaged = Some(kept);
+                    // The copy may have rows from after a rotation.
+                    key = message_key(admin).await?;
                     // Each copy may have damage of its own. If this fails, the next attempt still gets another peer's.
                     if !self.without_majority {
                         let _ = admin.check_forum(forum, true).await;
@@ -279,6 +297,7 @@ impl NewBackup<'_> {
             record: header.cursor,
             digest: HEXLOWER.encode(&header.digest),
             verification: if is_plain { verification } else { Verification::Damaged },
+            is_locked: false,
         })
     }
 
@@ -292,6 +311,13 @@ impl NewBackup<'_> {
         }
         private_file::replace(&self.dir.join(SUMS), sums.as_bytes())
     }
+}
+
+/// Returns the hubs' key of private messages, with its former ones.
+async fn message_key(admin: &Admin) -> Result<Option<MessageKey>, AdminError> {
+    let keys = patiently(async || admin.message_keys().await).await?;
+    let mut keys = keys.iter().filter_map(|key| MessageKey::from_bytes(key));
+    Ok(keys.next().map(|key| key.with_former(keys)))
 }
 
 /// Decrypts a forum's file. Returns its new header, and whether all of it is plain now. What is damaged stays as the peer has sent it.
@@ -402,7 +428,7 @@ fn file_of(parts: impl Iterator<Item = Part>) -> io::Result<Vec<u8>> {
 }
 
 /// A folder of the operator's own. What is in one already is not to be mixed with this.
-fn make_folder(dir: &Path) -> Result<(), AdminError> {
+pub(crate) fn make_folder(dir: &Path) -> Result<(), AdminError> {
     let made = DirBuilder::new().recursive(true).mode(0o700).create(dir);
     let first = made.and_then(|()| fs::read_dir(dir)).map_err(|error| unwritable(dir, &error))?.next();
     match first {
@@ -419,7 +445,7 @@ fn create(path: &Path) -> io::Result<File> {
     OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(path)
 }
 
-fn unwritable(path: &Path, error: &io::Error) -> AdminError {
+pub(crate) fn unwritable(path: &Path, error: &io::Error) -> AdminError {
     AdminError::Usage(format!("cannot write {}: {error}", path.display()))
 }
 

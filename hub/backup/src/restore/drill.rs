@@ -131,6 +131,8 @@ fn of_any_forum(row: v1::Fact) -> v1::Fact {
         Row::MessageStored(mut row) => {
             // A restore does this to the messages of an old backup.
             anonymize::message(&mut row);
+            // It also drops the sentiment of private ones, which follows from their text.
+            row.sentiment = None;
             let (author_id, whisper_to_id) = (somebody(row.author_id), somebody(row.whisper_to_id));
             Row::MessageStored(v1::MessageStored { forum_id: 0, author_id, whisper_to_id, ..row })
         }

@@ -222,7 +222,8 @@ fn name_of(entry: &Entry) -> Option<v1::UploadName> {
     UploadName::of_path(&entry.path).map(|(name, _)| name.to_wire())
 }
 
-fn piece(uploads: Vec<v1::Upload>) -> Bytes {
+/// Returns the piece of an import with these images.
+pub fn piece(uploads: Vec<v1::Upload>) -> Bytes {
     v1::ImportPart { kind: Some(Part::Images(v1::RestoreUploads { uploads })) }.encode_to_vec().into()
 }
 

@@ -2,7 +2,7 @@
 
 mod bounds;
 mod drill;
-mod files;
+pub mod files;
 mod later;
 mod reader;
 pub mod report;
@@ -76,8 +76,11 @@ impl Restore<'_> {
 
         // A server that is in use keeps its key, which its own backups have.
         let is_new = admin.status().await?.forums == 0;
-        if let Some(key) = message_keys::of_folder(self.dir)?.first().filter(|_| is_new) {
-            patiently(true, || admin.exchange_message_key(key.as_bytes())).await?;
+        let keys =
+            if is_new && !backup.has_lost_key { message_keys::of_folder(self.dir)? } else { Vec::new() };
+        if let Some((newest, former)) = keys.split_first() {
+            let former = Vec::from_iter(former.iter().map(|key| key.as_bytes().to_vec().into()));
+            patiently(true, || admin.offer_message_keys(newest.as_bytes(), former.clone())).await?;
         }
         sender.begin(&backup, withdrawal).await?;
         let (first, is_repeated) = (sender.first_state(), sender.is_repeated());
@@ -93,6 +96,7 @@ impl Restore<'_> {
         let images = if has_files { Some(files.other_images(admin, &first).await?) } else { None };
         files.published(admin).await?;
         refused.extend(bounds::set(admin, after).await?);
+        sender.send_details(&backup.details).await?;
         let (mut imported, sessions) = sender.end().await?;
 
         if sessions > 0 && !is_own {

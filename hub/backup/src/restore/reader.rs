@@ -68,6 +68,10 @@ pub struct BackupReader {
     pub bounds: BTreeMap<String, u64>,
     /// What it lacks, or has and no hub can take.
     pub lacks: Vec<String>,
+    /// Its `message.key` is missing or damaged.
+    pub has_lost_key: bool,
+    /// What the pieces cannot say of forums and accounts.
+    pub details: v1::Details,
     /// Accounts first, and then sites, sessions and tombstones.
     people: Vec<Encoded<v1::ImportPart>>,
     owners: BTreeMap<Bytes, u32>,
@@ -92,7 +96,16 @@ impl BackupReader {
         let (contents, names) = verify(dir, progress)?;
         let (group, bounds, lacks) = (contents.group, contents.bounds, contents.lacks);
         let made_at_ms = if names.contains(TOMBSTONES) { contents.begun_at_ms } else { 0 };
-        let mut backup = Self { group, made_at_ms, bounds, lacks, ..Self::default() };
+        let details = folder::read_details(dir)?;
+        let mut backup = Self {
+            group,
+            made_at_ms,
+            bounds,
+            lacks,
+            has_lost_key: contents.has_lost_key,
+            details,
+            ..Self::default()
+        };
         for file in [PEOPLE, SESSIONS, TOMBSTONES].into_iter().filter(|file| names.contains(*file)) {
             let file = dir.join(file);
             backup.read_people(&file).map_err(|error| folder::unreadable(&file, &error))?;

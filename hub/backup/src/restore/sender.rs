@@ -11,14 +11,17 @@ use std::{
 use bytes::Bytes;
 use loop_admin::{Admin, AdminError};
 use loop_atomjump::import::why_useless;
-use loop_proto::v1::{self, fact::Kind as Row, import_part::Kind as Part, site_entry::Value};
+use loop_proto::{
+    extension::{DETAILS_MAX, MOVES_LEVEL},
+    v1::{self, fact::Kind as Row, import_part::Kind as Part, site_entry::Value},
+};
 use prost::Message;
 use tokio::{sync::mpsc, task::JoinSet};
 
 use super::{files::FileRestore, reader::BackupReader};
 use crate::{
     import::{
-        REMARKS_MAX, hand_over,
+        REMARKS_MAX, hand_over, patiently,
         report::ImportReport,
         state::{State, add_difference},
     },
@@ -34,6 +37,10 @@ const LINKS: &str = "links in mails that were sent before may be refused: they n
                      server that no visitor has reached before the restore";
 const LOUD: &str =
     "hubs of an earlier release know no drills: whatever is written here is mailed, and sent to webhooks";
+const NO_KEY: &str = "the backup's `message.key` is missing or damaged. Its private messages are restored all the same, and this server \
+                      keeps its own key. Only the ciphertexts in the old server's peers need the old one";
+const NO_DETAILS: &str = "hubs of an earlier release cannot take the languages of accounts, nor these settings of forums: sharing between \
+                          browsers, the number of copies, and owners without an account";
 
 /// A piece that the hubs have taken.
 struct Taken {
@@ -125,6 +132,7 @@ impl<'a> Sender<'a> {
             (entries + sessions > 0, &*withdrawn),
             (is_later, KEPT),
             (loses_links, LINKS),
+            (backup.has_lost_key, NO_KEY),
             (self.is_drill && !is_faithful, LOUD),
         ];
         self.report
@@ -190,6 +198,38 @@ impl<'a> Sender<'a> {
         self.leave_out(self.whispers_left_out as u64, why);
         for (key, state) in std::mem::take(&mut self.without_images) {
             files.images_of(self.admin, &key, &state, true).await?;
+        }
+        Ok(())
+    }
+
+    /// Sends the details of forums, accounts and sites, which must be there by now.
+    pub async fn send_details(&mut self, all: &v1::Details) -> Result<(), AdminError> {
+        if *all == v1::Details::default() {
+            return Ok(());
+        }
+        if self.admin.status().await?.level < MOVES_LEVEL {
+            self.report.notes.push(NO_DETAILS.to_owned());
+            return Ok(());
+        }
+        let forums = all
+            .forums
+            .chunks(DETAILS_MAX)
+            .map(|some| v1::Details { forums: some.to_vec(), ..Default::default() });
+        let accounts = all
+            .accounts
+            .chunks(DETAILS_MAX)
+            .map(|some| v1::Details { accounts: some.to_vec(), ..Default::default() });
+        let sites =
+            all.sites.iter().map(|one| v1::Details { sites: vec![one.clone()], ..Default::default() });
+        let settings = v1::Details {
+            plugins_change_texts: all.plugins_change_texts,
+            is_open_by_choice: all.is_open_by_choice,
+            pass_key: all.pass_key.clone(),
+            ..Default::default()
+        };
+        let settings = (settings != v1::Details::default()).then_some(settings);
+        for details in forums.chain(accounts).chain(sites).chain(settings) {
+            patiently(true, || self.admin.restore_details(details.clone(), self.state.bytes.clone())).await?;
         }
         Ok(())
     }

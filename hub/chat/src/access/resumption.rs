@@ -28,10 +28,11 @@ impl Way {
         }
     }
 
-    /// The key of the session that this way gives a browser.
-    pub fn key(self, site: &v1::SiteRecord, session_id: &str) -> String {
+    /// The key of the session that this way gives a browser. After a rotation, no browser is led to its earlier one.
+    pub fn key(self, state: &HubState, site: &v1::SiteRecord, session_id: &str) -> String {
         let purpose = Sha256::new().chain_update(self.name()).chain_update(" in ");
-        HEXLOWER.encode(&purpose.chain_update(&site.secret).chain_update(session_id).finalize()[..16])
+        let secrets = purpose.chain_update(&site.secret).chain_update(&state.secrets().pass_key);
+        HEXLOWER.encode(&secrets.chain_update(session_id).finalize()[..16])
     }
 
     /// Whether a guest can still be reached in this way.
@@ -58,17 +59,18 @@ impl Resumed {
             // Every call in a site asks, and in most sites there is nothing to hash for.
             let is_possible =
                 if way == Way::Link { sites.usage(site, Kind::Contact).0 > 0 } else { sites.is_desk(site) };
-            let key = way.key(sites.site(site).filter(|_| is_possible)?, session_id);
+            let key = way.key(state, sites.site(site).filter(|_| is_possible)?, session_id);
             let user = state.session(&key)?.user_id;
             way.leads_to(state, site, user).then_some(Self { way, key, user })
         })
     }
 
-    /// The keys of all such sessions of a browser, also of those that lead nowhere at the moment.
-    pub fn keys(state: &HubState, session_id: &str) -> Vec<String> {
-        let sites = state.sites().all().filter_map(|site| state.sites().site(site));
-        let keys = sites.flat_map(|site| Way::ALL.map(|way| way.key(site, session_id)));
-        keys.filter(|key| state.session(key).is_some()).collect()
+    /// The keys of a browser's resumed sessions in a site, also of those that lead nowhere at the moment.
+    pub fn keys(state: &HubState, site: Scope, session_id: &str) -> impl Iterator<Item = String> {
+        let record = state.sites().site(site);
+        let keys =
+            record.into_iter().flat_map(|record| Way::ALL.map(|way| way.key(state, record, session_id)));
+        keys.filter(|key| state.session(key).is_some())
     }
 }
 
@@ -78,10 +80,11 @@ pub(crate) fn can_resume(state: &HubState, user: u32) -> bool {
 }
 
 /// A browser keeps its session's id through a logout, so the key is one user's.
-fn signing_key(site: &v1::SiteRecord, user: u32) -> hmac::Key {
+fn signing_key(state: &HubState, site: &v1::SiteRecord, user: u32) -> hmac::Key {
     hmac::Key::new(
         hmac::HMAC_SHA256,
-        &[b"pass in ".as_slice(), &site.secret[..], &user.to_be_bytes()].concat(),
+        &[b"pass in ".as_slice(), &site.secret[..], &state.secrets().pass_key[..], &user.to_be_bytes()]
+            .concat(),
     )
 }
 
@@ -96,7 +99,7 @@ pub(crate) fn pass_of(state: &HubState, site: Scope, session_id: &str, way: Way)
         let said = format!("{}.{session_id}", way.name());
         format!(
             "{said}.{}",
-            HEXLOWER.encode(hmac::sign(&signing_key(record, user), said.as_bytes()).as_ref())
+            HEXLOWER.encode(hmac::sign(&signing_key(state, record, user), said.as_bytes()).as_ref())
         )
     })
 }
@@ -108,6 +111,6 @@ pub(crate) fn read_pass(state: &HubState, site: Scope, pass: &str) -> Option<(u3
     let (name, session_id) = said.split_once('.')?;
     let way = Way::ALL.into_iter().find(|way| way.name() == name)?;
     let user = state.session(session_id)?.user_id;
-    hmac::verify(&signing_key(state.sites().site(site)?, user), said.as_bytes(), &code).ok()?;
+    hmac::verify(&signing_key(state, state.sites().site(site)?, user), said.as_bytes(), &code).ok()?;
     way.leads_to(state, site, user).then_some((user, way))
 }

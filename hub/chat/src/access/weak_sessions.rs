@@ -36,6 +36,8 @@ pub(crate) fn allows(state: &HubState, session_id: &str, request: &v1::SiteReque
 
 /// Returns whether a session without an account has a conversation at a desk. A login would take that along.
 pub(crate) fn is_guest_of_desk(state: &HubState, session_id: &str) -> bool {
-    let is_guest = state.session(session_id).is_some_and(|session| session.email.is_empty());
-    is_guest && state.sites().desks().any(|desk| state.conversation_forum(desk, session_id).is_some())
+    let Some(guest) = state.session(session_id).filter(|session| session.email.is_empty()) else {
+        return false;
+    };
+    state.sites().desks_of(guest.user_id).any(|desk| state.conversation_forum(desk, session_id).is_some())
 }

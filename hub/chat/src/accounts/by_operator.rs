@@ -3,6 +3,7 @@
 use data_encoding::HEXLOWER;
 use loop_hub_gateway::CallError;
 use loop_proto::{session, v1};
+use loop_raft_store::machine::{HubState, level};
 use tokio::time::Instant;
 
 use super::service::Accounts;
@@ -28,7 +29,10 @@ impl Accounts {
         };
         self.propose(first_login, deadline).await?;
 
-        self.ask_mail(address, v1::MailKind::Address, "en").await;
+        // From that level on, the new site has the mail sent, so that the mail can name it.
+        if self.log.read(HubState::level) < level::SITE_EXTRAS {
+            self.ask_mail(address, v1::MailKind::Address, "en").await;
+        }
         Ok(password)
     }
 }

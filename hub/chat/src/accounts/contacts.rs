@@ -178,9 +178,11 @@ impl Accounts {
         }
 
         let (key, name) = self.log.read(|state| {
-            let key = |way: Way| Some(way.key(state.sites().site(guest.site)?, &visitor.session_id));
+            let key = |way: Way| Some(way.key(state, state.sites().site(guest.site)?, &visitor.session_id));
             let name = state.sites().member(guest.site, guest.user).map(|member| member.name.clone());
-            (guest.way.and_then(key), name.unwrap_or_default())
+            // A rotation may have come since the pass was checked.
+            let is_valid = of_link.is_some() || read_pass(state, guest.site, token.trim()).is_some();
+            (guest.way.filter(|_| is_valid).and_then(key), name.unwrap_or_default())
         });
         let next_session_id = key.ok_or_else(void)?;
         let resume = v1::SignInUser { user_id: guest.user, name, next_session_id, ..Default::default() };

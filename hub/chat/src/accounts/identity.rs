@@ -1,5 +1,6 @@
 //! Tells programs who they are.
 
+use loop_atomjump::display_name;
 use loop_hub_gateway::CallError;
 use loop_proto::v1;
 use tokio::time::Instant;
@@ -16,9 +17,11 @@ impl Accounts {
                 (state.accounts().get(&session.email), state.sites().of_identity(session.user_id));
             // An account may have been renamed on another device.
             let name = account.map(|account| &account.name).filter(|name| !name.is_empty());
+            let name = name.unwrap_or(&session.name);
             v1::WhoAmIReply {
                 user_id: session.user_id,
-                name: name.unwrap_or(&session.name).clone(),
+                // A made-up name has the user's number, as it has on their messages.
+                name: if name.is_empty() { String::new() } else { display_name(name, Some(session.user_id)) },
                 email: account.map(|account| account.email.clone()),
                 confirmed: account.is_some_and(|account| account.is_confirmed),
                 site: site.map(|site| site.site_id()),

@@ -3,7 +3,7 @@
 use argon2::{
     ARGON2ID_IDENT, Argon2, Params, PasswordHasher, PasswordVerifier, password_hash::phc::PasswordHash,
 };
-use loop_atomjump::{PASSWORD_BYTES_MAX, normalize, options::atomjumps_hash};
+use loop_atomjump::{PASSWORD_BYTES_MAX, normalize, options::atomjumps_hashes};
 use loop_hub_gateway::CallError;
 use loop_net::io::Io;
 use loop_proto::overload::Resource;
@@ -81,10 +81,9 @@ impl Passwords {
         if password.len() > PASSWORD_BYTES_MAX {
             return Ok(false);
         }
-        let forms = normalize::password_forms(password);
         let (forms, hash) = match hash.strip_prefix(OF_ATOMJUMPS) {
-            Some(hash) => (forms.iter().map(|form| atomjumps_hash(form)).collect(), hash.to_owned()),
-            None => (forms, hash.to_owned()),
+            Some(hash) => (atomjumps_hashes(password), hash.to_owned()),
+            None => (normalize::password_forms(password), hash.to_owned()),
         };
         let is_it =
             move |form: &String| Argon2::default().verify_password(form.as_bytes(), hash.as_str()).is_ok();

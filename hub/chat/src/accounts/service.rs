@@ -266,7 +266,7 @@ impl Accounts {
             language: if all_know(level::CONVERSATIONS) { visit.language.into() } else { String::new() },
         };
         // The login ends the guest's session, so their conversations go first, unless the account is yet to be made.
-        let mut guests = self.log.read(|state| succession::guests_of(state, &visit.session_id));
+        let mut guests = succession::guests_of(&self.log, &visit.session_id).await;
         guests.retain(|guest| visit.desks.include(guest.site));
         succession::to_account(&self.log, &guests, address, visit.deadline).await?;
         let v1::SessionUser { user_id: user } = self.propose(log_in, visit.deadline).await?;

@@ -80,7 +80,7 @@ fn with_writers(forum: &Forum, row: v1::ForumStored, read_only: bool) -> Option<
     Some(v1::ForumStored {
         access: access.into(),
         passcode: forum.key.to_hex(),
-        group_user_id: known.group_user.or(row.group_user_id),
+        group_user_id: forum.group_user().or(row.group_user_id),
         // Once a password was set here, it is no matter of the row any more.
         password_hash: row.password_hash.filter(|_| known.passwords == 0),
         ..row

@@ -158,7 +158,7 @@ impl Calls {
         let basis = basis?;
         write.call.set_given(basis.given);
         let access =
-            self.log.read(|state| Some(state.forum(forum)?.access.clone())).ok_or(Fallback::NoRow)?;
+            self.log.read(|state| Some(state.forum(forum)?.known_access())).ok_or(Fallback::NoRow)?;
         self.windows.draft(forum, as_of, |rows, is_from_peer| {
             let drafted = draft(&write.call, &basis.writer, rows)?;
             let is_doubtful =

@@ -147,6 +147,14 @@ impl Limits {
         limited.take_of(tokens, limited.payers(&visitor.session_id, counted(visitor.from), None))
     }
 
+    /// Returns whether a request for a site's settings may be served. A new logo costs as much as a message.
+    #[doc(hidden)]
+    pub fn settings(&self, change: &v1::Settings, visitor: &SiteVisitor) -> Result<(), CallError> {
+        let (limited, tokens) =
+            if change.logo().is_empty() { (&self.reads, 1) } else { (&self.messages, MESSAGE) };
+        limited.take_of(tokens, limited.payers(&visitor.session_id, counted(visitor.from), None))
+    }
+
     /// Who is held back, and was refused most often, first.
     pub fn held_back(&self) -> Vec<HeldBack> {
         let mut all: Vec<HeldBack> =

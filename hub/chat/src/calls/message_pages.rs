@@ -5,16 +5,19 @@ use futures::future::BoxFuture;
 use loop_atomjump::{Call, ForumWindow, People, Session, Viewer, viewer};
 use loop_hub_gateway::{Anchor, CallError, ClientCall, EventCursor, ForumError, MessageError, Span};
 use loop_proto::{ids::ForumId, v1};
+use loop_raft_store::machine::HubState;
 use tokio::time::Instant;
 
 use super::{
     parts::{Calls, decoded},
     programs::Place,
 };
-use crate::windows::{HubView, PageKey};
+use crate::{describe::Describer, windows::HubView};
 
 /// About what a message's JSON has beside its text.
 const FIELDS_BYTES: usize = 192;
+/// The JSON of every page begins with this.
+const PAGE_START: &[u8] = br#"{"messages":["#;
 
 /// A request for a page, once this hub is up to date.
 struct Listing {
@@ -38,7 +41,7 @@ impl Calls {
         })
     }
 
-    /// The same as JSON. Readers who may see the same messages share the newest page.
+    /// The same as JSON. The newest page is joined from the JSON that the window keeps of each message.
     pub fn list_json(
         &self,
         call: ClientCall,
@@ -48,18 +51,10 @@ impl Calls {
         Box::pin(async move {
             let listing = self.listing(call, deadline).await?;
             if let (Some(forum), Span::Newest) = (listing.forum, span) {
-                let applied_index = self.log.state().applied_index();
-                let shared = |viewer: Viewer<'_>, window: &ForumWindow, view: &HubView<'_>| {
-                    let rows = newest_rows(viewer, window, limit)?;
-                    let message_ids = rows.iter().map(|row| row.id).collect();
-                    let key = PageKey { applied_index, limit, message_ids };
-                    let make = || {
-                        let page = self.newest_page(&listing.call, &rows, limit)?;
-                        Some(json_of(&v1::MessagePage { cursor: listing.cursor.clone(), ..page }))
-                    };
-                    view.list.map_or_else(make, |place| place.page(key, &self.windows.pages, make))
+                let join = |viewer: Viewer<'_>, window: &ForumWindow, view: &HubView<'_>| {
+                    self.newest_json(&listing, &newest_rows(viewer, window, limit)?, limit, view)
                 };
-                let json = self.in_window(&listing, limit, deadline, shared).await?;
+                let json = self.in_window(&listing, limit, deadline, join).await?;
                 if let Some(json) = json.filter(|_| !self.windows.lacks_rows(forum)) {
                     return Ok(json);
                 }
@@ -123,9 +118,36 @@ impl Calls {
         Ok(entered.await?.ok_or(ForumError::ShutOut)?.found)
     }
 
+    /// Like [`Self::newest_page`], but as JSON.
+    fn newest_json(
+        &self,
+        listing: &Listing,
+        rows: &[&v1::MessageStored],
+        limit: usize,
+        view: &HubView<'_>,
+    ) -> Option<Bytes> {
+        let place = view.list?;
+        let (rows, frame) = frame_of(rows, (Span::Newest, limit));
+        let texts: usize = rows.iter().map(|row| row.text.len() + FIELDS_BYTES).sum();
+        let mut json = Vec::with_capacity(texts + FIELDS_BYTES);
+
+        json.extend_from_slice(PAGE_START);
+        let people = People::default();
+        let write = |state: &HubState| {
+            place.write_json(rows, &Describer::new(state, listing.call.forum, &people), &mut json)
+        };
+        if !self.log.read(write) {
+            return None;
+        }
+
+        let frame = json_of(&v1::MessagePage { cursor: listing.cursor.clone(), ..frame });
+        json.extend_from_slice(
+            frame.strip_prefix(PAGE_START).expect("the messages are a page's first field"),
+        );
+        Some(json.into())
+    }
+
     /// Makes the usual page straight from the window's rows. Returns `None` if it needs the people whom its texts can mention.
-    ///
-    /// Readers share the result, so nothing in it may depend on who asks.
     fn newest_page(
         &self,
         call: &ClientCall,
@@ -159,19 +181,8 @@ impl Calls {
         (span, limit): (Span, usize),
         people: &People,
     ) -> v1::MessagePage {
-        let goes_on = rows.len() > limit;
-        let (rows, has_older, has_newer) = match span {
-            Span::Newest => (&rows[..rows.len().min(limit)], goes_on, false),
-            Span::Before(_) => (&rows[..rows.len().min(limit)], goes_on, true),
-            Span::After(anchor) => (&rows[usize::from(goes_on)..], anchor != Anchor::Place(0, 0), goes_on),
-        };
-        let anchor = |row: &&v1::MessageStored| Anchor::Place(row.shouted_at_s, row.id).to_string();
-        v1::MessagePage {
-            messages: self.describe_among(call, rows.iter().copied(), people),
-            older: rows.last().filter(|_| has_older).map(anchor),
-            newer: rows.first().filter(|_| has_newer).map(anchor),
-            ..Default::default()
-        }
+        let (rows, frame) = frame_of(rows, (span, limit));
+        v1::MessagePage { messages: self.describe_among(call, rows.iter().copied(), people), ..frame }
     }
 
     /// The newest first.
@@ -210,6 +221,26 @@ impl Calls {
             }
         }
     }
+}
+
+/// Returns the rows that a page shows, and that page without its messages. One more row than `limit` tells that the list goes on.
+fn frame_of<'a, 'row>(
+    rows: &'a [&'row v1::MessageStored],
+    (span, limit): (Span, usize),
+) -> (&'a [&'row v1::MessageStored], v1::MessagePage) {
+    let goes_on = rows.len() > limit;
+    let (rows, has_older, has_newer) = match span {
+        Span::Newest => (&rows[..rows.len().min(limit)], goes_on, false),
+        Span::Before(_) => (&rows[..rows.len().min(limit)], goes_on, true),
+        Span::After(anchor) => (&rows[usize::from(goes_on)..], anchor != Anchor::Place(0, 0), goes_on),
+    };
+    let anchor = |row: &&v1::MessageStored| Anchor::Place(row.shouted_at_s, row.id).to_string();
+    let frame = v1::MessagePage {
+        older: rows.last().filter(|_| has_older).map(anchor),
+        newer: rows.first().filter(|_| has_newer).map(anchor),
+        ..Default::default()
+    };
+    (rows, frame)
 }
 
 fn is_typing(row: &v1::MessageStored) -> bool {

@@ -9,6 +9,7 @@ pub mod limits;
 mod message_pages;
 mod messages;
 mod opening;
+mod owners;
 mod parts;
 mod plugins;
 mod posts;

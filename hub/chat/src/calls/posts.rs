@@ -17,6 +17,10 @@ use crate::{
 impl Calls {
     /// Leads a desk's answer to the forum of its recipient, and looks up the post's original there.
     pub(super) async fn resolve(&self, write: &mut Write, deadline: Instant) -> Result<Original, CallError> {
+        if write.post().is_some_and(|post| post.is_private()) {
+            // It is boxed, so that the future of a public post stays small.
+            Box::pin(self.reach_owners(write, deadline)).await?;
+        }
         let Some(post) = write.post() else { return Ok(Original::Unneeded) };
         // Unless the write is strict, the original is needed only to keep the reply from becoming public.
         let needs_original = !post.is_typing && (write.is_strict || !post.is_private());
@@ -101,14 +105,20 @@ impl Calls {
         }
     }
 
-    /// Returns whether the forum is in a site or has subscribers.
+    /// Returns whether the forum is in a site, or has a subscriber who can log in.
     async fn has_staff(&self, write: &Write, deadline: Instant) -> Result<bool, CallError> {
         let is_in_site = self.log.read(|state| {
             let scope = scope_of(state, write.forum.key, write.forum.name.as_deref());
             scope.is_some_and(|scope| state.sites().site(scope).is_some())
         });
         match self.target_of(write) {
-            Some(forum) if !is_in_site => Ok(!self.windows.head(forum, deadline).await?.1.is_empty()),
+            Some(forum) if !is_in_site => {
+                let (_, subscribers) = self.windows.head(forum, deadline).await?;
+                // An imported subscriber may have no account, and so can never read the message.
+                Ok(self
+                    .log
+                    .read(|state| subscribers.iter().any(|user| state.accounts().of_user(*user).is_some())))
+            }
             _ => Ok(is_in_site),
         }
     }

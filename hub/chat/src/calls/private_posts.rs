@@ -157,7 +157,7 @@ impl Calls {
         }
         post.call.set_given(basis.given);
         let access =
-            self.log.read(|state| Some(state.forum(forum)?.access.clone())).ok_or(Fallback::NoRow)?;
+            self.log.read(|state| Some(state.forum(forum)?.known_access())).ok_or(Fallback::NoRow)?;
 
         let is_unconfirmed = self.windows.has_unconfirmed_subscribers(forum);
         self.windows.draft(forum, as_of, |rows, is_from_peer| {

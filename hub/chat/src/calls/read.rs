@@ -14,6 +14,7 @@ use loop_proto::{
 };
 use tokio::time::Instant;
 
+use super::owners;
 use super::parts::{Calls, decoded};
 use crate::{
     access::Grant,
@@ -109,6 +110,9 @@ impl Calls {
             // A desk's page has no forum, and its visitors must not meet.
             let is_assisted = self.log.read(|state| self.assisted_forums.has(state, forum));
             asked.set_assisted(is_assisted && call.forum.is_some());
+            let has_owner =
+                forum.is_some_and(|forum| self.log.read(|state| owners::owner_of(state, forum).is_some()));
+            asked.set_has_owner(has_owner);
         }
         let asked = &*asked;
         if let Some(forum) = forum {

@@ -3,6 +3,7 @@
 use futures::future::BoxFuture;
 use loop_atomjump::{Session, Unread, UnreadCounter};
 use loop_hub_gateway::{CallError, ClientCall};
+use loop_raft_store::machine::HubState;
 use tokio::time::Instant;
 
 use super::{
@@ -10,6 +11,14 @@ use super::{
     read::Entered,
 };
 use crate::windows::{HubView, LISTED_MESSAGES, LOADED_MESSAGES, Missing, Walk};
+
+/// Returns a marker with the date that its message has now, which is earlier if the hubs' clocks were ahead then.
+///
+/// The id 0 stands for no message, so there is nothing to correct.
+fn with_true_date(state: &HubState, (at_s, id): (u64, u32)) -> (u64, u32) {
+    let corrected = state.corrected_date(id, at_s).filter(|_| id != 0);
+    (corrected.unwrap_or(at_s), id)
+}
 
 impl Calls {
     /// Counts behind the second and id in `marker`. `may_ask` tells before each page whether the reader can pay for it.
@@ -24,6 +33,7 @@ impl Calls {
             let none = Unread { is_complete: true, ..Unread::default() };
             self.log.fresh(deadline).await?;
             let Some(forum) = self.forum_of(&call) else { return Ok(none) };
+            let marker = self.log.read(|state| with_true_date(state, marker));
             let mut asked = decoded(&mut call);
             asked.set_place(Some(forum), self.log.now());
             let begin = |session: Session<'_>, view: &HubView<'_>| {

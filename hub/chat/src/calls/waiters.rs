@@ -55,6 +55,7 @@ impl Waiters {
     }
 
     /// How many requests are waited for.
+    #[expect(clippy::len_without_is_empty, reason = "Callers only compare the number with a limit.")]
     pub fn len(&self) -> usize {
         self.0.lock().waiting.len()
     }

@@ -236,10 +236,12 @@ fn of_conversation(
 
 /// The user for whom a notification waits.
 fn reader(entry: &Entry) -> Option<u32> {
-    let (Destination::Mail(user) | Destination::Confirmation(user)) = Queue::of(&entry.key)?.to else {
-        return None;
-    };
-    Some(user)
+    match Queue::of(&entry.key)?.to {
+        Destination::Mail(user) | Destination::Confirmation(user) | Destination::Subscriber(user) => {
+            Some(user)
+        }
+        _ => None,
+    }
 }
 
 /// A ban stays, or it could be lifted in this way. A keyed hash recognises the person when they come back.

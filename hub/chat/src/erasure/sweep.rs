@@ -81,11 +81,8 @@ pub(crate) async fn sessions<T>(log: &AgreedLog, list: impl Fn(&HubState, usize)
 }
 
 /// A user's sessions, also those that have ended with a password, and still have the account's address.
-pub(crate) async fn sessions_of(log: &AgreedLog, user: u32) -> Vec<String> {
-    sessions(log, |state, portion| {
-        state.sessions_of(user, portion).map(|key| key.as_str().to_owned()).collect()
-    })
-    .await
+pub(crate) fn sessions_of(log: &AgreedLog, user: u32) -> Vec<String> {
+    log.read(|state| state.sessions_of_user(user).map(|session| session.id.clone()).collect())
 }
 
 /// The sessions that have an account's address, ended ones too.

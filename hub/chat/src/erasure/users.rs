@@ -186,7 +186,7 @@ pub(crate) async fn count_messages(calls: &Calls, report: &mut v1::ErasureReport
 }
 
 /// The images that are certainly a user's. Those of another group's backup keep their names, and so that group's user ids. Where these
-/// overlap with ours, an image goes only with its messages.
+/// overlap with ours, an image goes only with its messages. The same holds for the images of an AtomJump server.
 fn own_images(state: &HubState, group: u64, user: u32) -> Vec<UploadName> {
     let overlaps = |entry: &Arc<Entry>| {
         matches!(&entry.value, Value::Restoration(of) if of.users_raised != 0
@@ -194,7 +194,50 @@ fn own_images(state: &HubState, group: u64, user: u32) -> Vec<UploadName> {
             && of.group_id != group)
     };
     let is_ambiguous = state.sites().of_kind(Scope::GROUP, Kind::Restoration).any(overlaps);
-    state.uploads().names_of(user).filter(|_| !is_ambiguous).collect()
+    state.uploads().names_of(user).filter(|name| !is_ambiguous && !name.is_imported()).collect()
+}
+
+/// Removes the imported images that belong to these messages.
+///
+/// Their files are blocked, because somebody else's message may have the address. The old server's folder or an older backup would
+/// then bring them back. A file that another image has too must stay usable.
+async fn erase_imported_images(calls: &Calls, rows: &[CheckedRow]) -> Result<(), ProposeError> {
+    let names = calls.log.read(|state| first_shown_by(state, rows));
+    if names.is_empty() {
+        return Ok(());
+    }
+    let uploads = calls.log.read(|state| state.uploads().clone());
+    let mut files_of_others = BTreeSet::new();
+    for (count, (name, upload)) in (1_usize..).zip(uploads.after(None)) {
+        if !names.contains(&name) {
+            files_of_others.extend(upload.files().map(|file| file.hash));
+        }
+        if count.is_multiple_of(PORTION) {
+            yield_now().await;
+        }
+    }
+
+    let shares_a_file = |name: &UploadName| {
+        uploads
+            .upload(*name)
+            .is_some_and(|image| image.files().iter().any(|file| files_of_others.contains(&file.hash)))
+    };
+    let (shared, unique): (Vec<_>, Vec<_>) = names.into_iter().partition(shares_a_file);
+    erase_images(calls, &unique, true).await?;
+    erase_images(calls, &shared, false).await
+}
+
+/// Returns the imported images that these messages were the first to show. Their names do not say whose they are.
+fn first_shown_by(state: &HubState, rows: &[CheckedRow]) -> Vec<UploadName> {
+    let mut names = Vec::new();
+    for row in rows.iter().filter(|row| row.is_certain()) {
+        let is_first = |name: &UploadName| {
+            let first = state.uploads().upload(*name).and_then(|image| image.messages.keys().next());
+            name.is_imported() && first.is_some_and(|id| id.get() == row.id)
+        };
+        names.extend(UploadName::all_in(&row.text).into_iter().filter(is_first));
+    }
+    names
 }
 
 /// Removes images from every message that shows them. `block`: their bytes are refused from then on.
@@ -236,7 +279,7 @@ async fn erase(
         (PersonalData::Entries, ..) => sweep::entries(log, removal).await?,
         (PersonalData::Mail, _, Some(email)) => sweep::mail(log, &email).await?,
         (PersonalData::Sessions, Removal::User { .. }, _) => {
-            sweep::log_out(log, sweep::sessions_of(log, user).await).await?
+            sweep::log_out(log, sweep::sessions_of(log, user)).await?
         }
         (PersonalData::Sessions, _, Some(email)) => {
             sweep::log_out(log, sweep::logged_in_as(log, &email).await).await?
@@ -257,7 +300,7 @@ async fn erase(
         (PersonalData::User, Removal::User { .. }, _) => {
             erase_row(calls, user).await?;
             for guest in log.read(|state| absorbed_guests(state, user)) {
-                if sweep::sessions_of(log, guest).await.is_empty() {
+                if sweep::sessions_of(log, guest).is_empty() {
                     erase_row(calls, guest).await?;
                 }
             }
@@ -315,6 +358,7 @@ async fn erase_from_forum(
         let (own, mut others): (Vec<_>, Vec<_>) =
             page.into_iter().partition(|row| row.author_id == Some(user));
         removed.extend(own.iter().map(|row| row.id));
+        erase_imported_images(calls, &own).await?;
         rows::remove_rows(calls, forum, own, 0).await?;
         others.append(&mut deferred);
         let is_original_unread = |row: &mut CheckedRow| {

@@ -36,7 +36,7 @@ pub(super) trait Follower: Send + 'static {
     /// Waits until there may be something to tell. It can be cancelled.
     fn woken(&mut self) -> impl Future<Output = Wake> + Send;
 
-    /// What there is to tell. The reader's rights are checked anew each time.
+    /// What there is to tell, as far as the reader may see it at this moment.
     fn poll(
         &mut self,
         wake: Wake,

@@ -10,7 +10,7 @@ use futures::{
     future::{BoxFuture, OptionFuture},
     stream,
 };
-use loop_atomjump::{Call, ForumWindow, Session, Viewer, viewer};
+use loop_atomjump::{Call, ForumWindow, ReadView, Session, Viewer, viewer};
 use loop_hub_consensus::log::AgreedLog;
 use loop_hub_fleet::mesh::company::Seat;
 use loop_hub_gateway::{CallError, ClientCall, EventCursor, Events, ForumError, MessageError, SharedEvent};
@@ -20,7 +20,6 @@ use loop_proto::{
     v1,
 };
 use loop_raft_store::machine::HubState;
-use parking_lot::MutexGuard;
 use prost::Message as _;
 use tokio::{
     sync::watch,
@@ -29,11 +28,12 @@ use tokio::{
 
 use super::follow::{Batch, Follower, HEARTBEAT_EVERY, REPLAYED_MAX, Wake, follow};
 use crate::{
+    access::Grant,
     calls::{Calls, decoded},
     describe::{Describer, people_of},
     sites::status_of,
     watchers::{
-        Place,
+        LastLook, Place, Readers,
         journal::{Journal, event},
     },
     windows::{HubView, LISTED_MESSAGES, LOADED_MESSAGES},
@@ -162,7 +162,10 @@ impl Follower for ForumFollower {
         if wake == Wake::Recount {
             return Ok(self.people_change().map(|event| vec![event]));
         }
-        let mut batch = self.look(deadline).await?;
+        let mut batch = match self.share_last_look() {
+            Some(batch) => batch,
+            None => Box::pin(self.look(deadline)).await?,
+        };
         let is_check_due = wake == Wake::Silence || Instant::now() >= self.check_at;
         batch.extend(self.status_change(is_check_due));
         if is_check_due {
@@ -232,9 +235,48 @@ impl ForumFollower {
         (before != status).then(|| SharedEvent::new(event("status", None)))
     }
 
+    /// What there is to tell, if another reader has looked at the present state already, and nothing new is private.
+    ///
+    /// So one reader of a crowd does the work of [`Self::look`] for all. The others check their rights only in a restricted forum.
+    fn share_last_look(&mut self) -> Option<Batch> {
+        self.place.looks();
+        let cursor = self.cursor?;
+        let shared = self.place.shared();
+        // The version is read under the lock, so the journal has nothing of a later state.
+        let last = shared
+            .last_look
+            .as_ref()
+            .filter(|last| last.state_version == self.calls.watchers.state_version())?;
+        if self.rows_version != Some(shared.rows_version) || !cursor.leads_to(last.now) {
+            return None;
+        }
+        let (mut batch, typing) = shared.journal.for_everybody_since(cursor.record)?;
+        let now = last.now;
+        let readers = last.readers.clone();
+        drop(shared);
+
+        if let Readers::Restricted(row) = readers
+            && !self.may_read(&row)
+        {
+            return None;
+        }
+        self.cursor = Some(now);
+        batch.extend(self.typing.pass(typing));
+        Some(batch)
+    }
+
+    fn may_read(&self, row: &v1::ForumStored) -> bool {
+        let log = &self.calls.log;
+        let now = log.now();
+        let (visitor, grant) =
+            log.read(|state| Grant::of_session(state, &self.session_id, ForumId::new(row.id), now));
+        grant.is_some() && !visitor.told().is_shut_out_of(Some(row))
+    }
+
     /// What there is to tell. Rights are checked anew each time.
     pub async fn look(&mut self, deadline: Instant) -> Result<Batch, ForumError> {
         self.place.looks();
+        let state_version = self.calls.watchers.state_version();
         let log = &self.calls.log;
         let rows_version = {
             let mut shared = self.place.shared();
@@ -253,7 +295,8 @@ impl ForumFollower {
         let is_lost = log.read(|state| state.recovery_without(cursor.record).is_some());
         let is_valid = are_rows_kept && !is_lost && cursor.leads_to(now);
         let look = |messages, session: Session<'_>, view: &HubView<'_>| {
-            let mut journal = MutexGuard::map(self.place.shared(), |shared| &mut shared.journal);
+            let mut shared = self.place.shared();
+            let journal = &mut shared.journal;
             // Typing notices are among the newest rows, but a mention can mean any recent author.
             let is_replayed = is_valid && newest_facts > cursor.record && !journal.reaches(cursor.record);
             if messages < LOADED_MESSAGES && (is_replayed || journal.may_mention()) {
@@ -263,12 +306,16 @@ impl ForumFollower {
             let typing = journal.typing(view.window, |author| {
                 log.read(|state| Describer::new(state, Some(key), &Default::default()).identify(author));
             });
+            if shared.last_look.as_ref().is_none_or(|last| last.state_version < state_version) {
+                let readers = log.read(|state| readers_of(state, forum, view.forum()));
+                shared.last_look = readers.map(|readers| LastLook { state_version, now, readers });
+            }
             let changes = match viewer(&self.asked, session, view).zip(forum) {
                 _ if !is_valid => None,
                 Some((viewer, forum)) if newest_facts > cursor.record => {
-                    let shared = journal.since(cursor.record, |row| viewer.sees(row));
-                    drop(journal);
-                    shared.or_else(|| {
+                    let in_journal = shared.journal.since(cursor.record, |row| viewer.sees(row));
+                    drop(shared);
+                    in_journal.or_else(|| {
                         log.read(|state| {
                             replay(state, forum, (group_id, key), cursor.record, &viewer, view.window)
                         })
@@ -294,6 +341,14 @@ impl ForumFollower {
         batch.extend(self.typing.pass(typing));
         Ok(batch)
     }
+}
+
+/// Returns who may read a forum that has this row, or `None` if nobody has written there yet.
+fn readers_of(state: &HubState, forum: Option<ForumId>, row: Option<&v1::ForumStored>) -> Option<Readers> {
+    let forum = state.forum(forum?)?;
+    let row = row?;
+    let is_open_to_all = state.is_open_to_all(forum) && row.password_hash.is_none();
+    Some(if is_open_to_all { Readers::Everybody } else { Readers::Restricted(Arc::new(row.clone())) })
 }
 
 /// The changes after a record, from the task log.

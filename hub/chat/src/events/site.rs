@@ -22,7 +22,7 @@ use loop_proto::{
     v1,
 };
 use loop_raft_store::machine::{
-    HubState, Record, level,
+    HubState, Record, RecordBody, level,
     sites::{Entry, Key, Kind, SiteRole, Sites, Value},
 };
 use prost::Message as _;
@@ -63,6 +63,8 @@ struct SiteFollower {
     inbox: (BTreeSet<String>, Option<u64>),
     /// The table as of the last look, to find the conversations that have changed.
     sites: Sites,
+    /// The highest id of any forum at the last look.
+    last_forum: u32,
     /// That of the conversations which it knows; 0 for a reader who is told of none.
     digest: u32,
     /// No hub would take the digest in a cursor for a forum's id.
@@ -113,6 +115,7 @@ impl Calls {
                 seat
             };
             let seats = others.chain([site]).map(seat).collect();
+            let last_forum = self.log.read(last_forum_of);
             let has_digest = self.log.read(HubState::level) >= level::PUSH;
             let digest = match cursor {
                 _ if !is_staff => 0,
@@ -129,6 +132,7 @@ impl Calls {
                 rows_version,
                 inbox: Default::default(),
                 sites,
+                last_forum,
                 digest,
                 has_digest,
                 is_resuming: has_digest && cursor.is_some(),
@@ -142,6 +146,10 @@ impl Calls {
             Ok(stream::iter([Ok(first)]).chain(following).boxed())
         })
     }
+}
+
+fn last_forum_of(state: &HubState) -> u32 {
+    u32::try_from(state.ids().forum.saturating_sub(1)).unwrap_or(u32::MAX)
 }
 
 fn sites_of(sites: &Sites, person: Option<u32>) -> impl Iterator<Item = Scope> {
@@ -195,16 +203,17 @@ impl SiteFollower {
             people.insert(forum, found.unwrap_or_default());
         }
         let version = Some(self.place.shared().status_version);
-        let (changes, inbox, conversations, (newest, sites)) = log.read(|state| {
+        let (changes, inbox, conversations, (newest, sites, last_forum)) = log.read(|state| {
             let moderates = self.role(state)? >= SiteRole::Moderator;
             Ok::<_, SiteError>((
-                self.changes(state, people),
+                self.changes(state, people).filter(|_| !self.may_have_lost_forum(state)),
                 (moderates && self.inbox.1 != version).then(|| self.items(state)),
                 moderates.then(|| self.is_resuming.then(|| self.written(state))),
-                (state.newest(), state.sites().clone()),
+                (state.newest(), state.sites().clone(), last_forum_of(state)),
             ))
         })?;
         let before = std::mem::replace(&mut self.sites, sites);
+        self.last_forum = last_forum;
         (self.record, self.is_resuming) = (newest, false);
         let conversations = match conversations {
             Some(Some(written)) => self.missed_conversations(&written),
@@ -287,6 +296,22 @@ impl SiteFollower {
             }
         }
         Some(records)
+    }
+
+    /// Whether an operator may have closed one of the site's forums since the cursor. Its messages vanish without `removed` events.
+    fn may_have_lost_forum(&self, state: &HubState) -> bool {
+        let is_forced = |record: &Arc<Record>| matches!(record.body, RecordBody::Closed { forced: true, .. });
+        if !state.records_after(self.record).any(is_forced) {
+            return false;
+        }
+        let was_own = |key: ForumKey| self.sites.forum(self.site, key).is_some();
+        let is_gone = |key: Key| {
+            key.kind == Kind::Forum && was_own(ForumKey(key.id)) && state.sites().get(&key).is_none()
+        };
+        let is_any_gone = state.sites().changed_since(&self.sites).any(is_gone);
+        let is_any_reopened = state.forums_after(self.last_forum).any(|forum| was_own(forum.key));
+        // A reader who has just come back has no earlier table, and the record does not name the site.
+        self.is_resuming || is_any_gone || is_any_reopened
     }
 
     /// `None`: changes were lost.

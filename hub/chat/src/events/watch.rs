@@ -65,7 +65,9 @@ impl Calls {
                 shown: None,
             };
             let mut first = watching.look(deadline).await?;
-            first.take_if(|list| matches!(list, Change::List { through: now, .. } if through == Some(*now)));
+            // The forum is asked again, because a list can contain what has happened while its rows were fetched.
+            let (_, newest) = watching.find();
+            first.take_if(|_| through == Some(newest));
             let following = follow(Box::new(watching)).filter_map(|change| ready(change.ok()));
             Ok(with_company(stream::iter(first).chain(following).boxed(), company))
         })

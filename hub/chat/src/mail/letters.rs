@@ -15,43 +15,32 @@ use lettre::{
 };
 use loop_atomjump::Words;
 use loop_net::io::Io;
-use loop_proto::ids::{EmailKey, HubTime};
+use loop_proto::ids::{EmailKey, ForumId, HubTime};
 use loop_raft_store::machine::Account;
 
-use super::news::{Audience, Said};
+use super::news::Audience;
 use crate::accounts::{Allows, Links};
 
 /// What a mail is about.
-#[derive(Clone)]
 pub enum About {
     /// A new password, for whoever has forgotten one.
     Password(&'static Words),
     /// Whether an account is of whoever reads the mail of its address.
     Address(&'static Words),
+    /// The same question to the owner of the site with this name.
+    Owner(&'static Words, String),
     /// Whether an account is to get the address to which the mail goes.
     NewAddress(&'static Words),
     /// Something was written.
-    Message(Arc<Notice>),
-}
-
-impl About {
-    /// Every value of [`Self::kind`].
-    pub const KINDS: [&str; 3] = ["password", "address", "message"];
-
-    /// What such mails are called in logs and metrics.
-    pub fn kind(&self) -> &'static str {
-        match self {
-            Self::Password(_) => "password",
-            Self::Address(_) | Self::NewAddress(_) => "address",
-            Self::Message(_) => "message",
-        }
-    }
+    Message(Notice),
 }
 
 /// Something was written in a forum, as its subscribers are told.
 pub struct Notice {
-    /// The message.
-    pub said: Arc<Said>,
+    /// Where it was written.
+    pub forum: ForumId,
+    /// Whom it is for.
+    pub to: Audience,
     /// What the forum is called.
     pub title: String,
     /// Who has written it.
@@ -90,26 +79,42 @@ impl Letters {
     /// A mail to whoever has the account; `None`: no mail server knows such an address.
     pub fn write(&self, about: &About, account: &Account, now: HubTime) -> Option<Message> {
         let link = |allows| self.links.make(allows, EmailKey::of(&account.email), &account.password, now);
+        let public_url = self.links.public_url();
+        let host = public_url.split_once("://").map_or(public_url, |(_, host)| host);
+        let sender = |words: &Words| words.say_of("mail-sender", host);
         match about {
             About::Password(words) => {
                 let link = link(Allows::NewPassword);
-                let text = [words.say("mail-password-text"), &link, words.say("mail-ignore")];
+                let text = [words.say("mail-password-text"), &link, words.say("mail-ignore"), &sender(words)];
                 self.form(&account.email, words.say("mail-password"), &text, Headers::default(), now)
             }
             About::Address(words) => {
                 let link = link(Allows::ConfirmAddress);
-                let text = [words.say("mail-address-text"), &link, words.say("mail-ignore")];
+                let text = [words.say("mail-address-text"), &link, words.say("mail-ignore"), &sender(words)];
                 self.form(&account.email, words.say("mail-address"), &text, Headers::default(), now)
+            }
+            About::Owner(words, site) => {
+                let inbox = format!("{}\n{public_url}/sites", words.say("mail-owner-inbox"));
+                let text: [&str; 5] = [
+                    &words.say_of("mail-owner-text", site),
+                    &link(Allows::ConfirmAddress),
+                    &inbox,
+                    words.say("mail-owner-ignore"),
+                    &sender(words),
+                ];
+                let headers = Headers { sender: Some(site), ..Default::default() };
+                self.form(&account.email, &words.say_of("mail-owner", site), &text, headers, now)
             }
             About::NewAddress(words) => {
                 let link = link(Allows::NewAddress);
-                let text = [words.say("mail-new-address-text"), &link, words.say("mail-ignore")];
+                let text =
+                    [words.say("mail-new-address-text"), &link, words.say("mail-ignore"), &sender(words)];
                 self.form(&account.email, words.say("mail-address"), &text, Headers::default(), now)
             }
             About::Message(notice) => {
                 let words = Words::of(&account.language).unwrap_or(notice.language);
-                let end = link(Allows::Unsubscribe(notice.said.forum));
-                let (shown, hidden) = match notice.said.to {
+                let end = link(Allows::Unsubscribe(notice.forum));
+                let (shown, hidden) = match notice.to {
                     Audience::Forum => ("mail-message-text", "mail-message-hidden"),
                     Audience::User(_) => ("mail-private-text", "mail-private-hidden"),
                 };
@@ -212,10 +217,7 @@ fn recipient(email: &str) -> Option<Address> {
 #[cfg(test)]
 mod tests {
     use loop_net::secret::Secret;
-    use loop_proto::{
-        ids::{ForumId, TaskId},
-        v1,
-    };
+    use loop_proto::ids::ForumId;
 
     use super::*;
 
@@ -234,26 +236,16 @@ mod tests {
             name: String::new(),
             language: if email.ends_with(".de") { "de".into() } else { String::new() },
         };
-        let said = |to| {
-            let (forum, task) = (ForumId::new(7).unwrap(), TaskId::new(4).unwrap());
-            Arc::new(Said {
-                record: 5,
-                at: HubTime(0),
-                forum,
-                task,
-                to,
-                message: v1::MessageStored::default(),
-            })
-        };
         let notice_to = |to, text: Option<&str>| {
-            About::Message(Arc::new(Notice {
-                said: said(to),
+            About::Message(Notice {
+                forum: ForumId::new(7).unwrap(),
+                to,
                 title: "Tea\r\nBcc: all@example.org".into(),
                 author: "Bob".into(),
                 text: text.map(ToOwned::to_owned),
                 link: Some("https://chat.example/search-secure.php?uniqueFeedbackId=tea".into()),
                 language: Words::or_english("en"),
-            }))
+            })
         };
         let notice = |text| notice_to(Audience::Forum, text);
         let written = |about: &About, email| {

@@ -15,10 +15,10 @@ use loop_raft_store::machine::{HubState, Record};
 use prost::Message;
 use tokio::task::yield_now;
 
+use super::waiting::USEFUL_FOR_MS;
+
 /// How long nobody has written, milliseconds: AtomJump's 20 minutes.
 pub const QUIET_MS: u64 = 20 * 60_000;
-/// A new leader looks back for so many milliseconds. What is written while it leads may wait longer.
-const LATE_MS: u64 = 60 * 60_000;
 /// Records looked at in one go while the state is locked for reading.
 const PORTION: usize = 1024;
 /// Most messages that are told of at a time.
@@ -39,7 +39,7 @@ pub enum Audience {
 
 impl Audience {
     /// `None`: it is for somebody of whom no more than an address is known, and who so has no account.
-    fn of(message: &v1::MessageStored) -> Option<Self> {
+    pub fn of(message: &v1::MessageStored) -> Option<Self> {
         if message.whisper_to_address.is_empty() || is_to_group(message) {
             return Some(Self::Forum);
         }
@@ -59,8 +59,9 @@ pub struct Said {
     pub task: TaskId,
     /// Whom it is for.
     pub to: Audience,
-    /// The message.
-    pub message: v1::MessageStored,
+    pub message_id: u32,
+    /// This is 0 if the message has no author.
+    pub author: u32,
 }
 
 /// A place in the log, and when somebody last wrote in each forum, and to whom there, before that.
@@ -73,9 +74,11 @@ pub struct News {
 }
 
 impl News {
-    /// Begins so far back that it is known which forums were quiet before the first message that somebody is told of.
+    /// Begins where the last leader has stopped, and so much earlier that it is known which forums were quiet then.
     pub fn new(state: &HubState) -> Self {
-        let since = state.now().0.saturating_sub(LATE_MS + QUIET_MS);
+        let last_told = TaskId::new(state.mail().told().record).and_then(|id| state.record(id));
+        let oldest_useful = state.now().0.saturating_sub(USEFUL_FOR_MS);
+        let since = last_told.map_or(0, |record| record.at.0).max(oldest_useful).saturating_sub(QUIET_MS);
         let mut position = state.newest();
         loop {
             position = position.saturating_sub(PORTION as u64);
@@ -97,7 +100,8 @@ impl News {
             let mut until = first.at.0;
             for record in &records {
                 (self.position, until) = (record.id.get(), record.at.0);
-                let is_news = self.position > self.began_after || now.0.saturating_sub(record.at.0) < LATE_MS;
+                let is_news =
+                    self.position > self.began_after || now.0.saturating_sub(record.at.0) < USEFUL_FOR_MS;
                 heard.extend(self.look_at(record, log.refusals()).filter(|_| is_news));
                 if heard.len() == HEARD_MAX {
                     break;
@@ -122,7 +126,15 @@ impl News {
         }
         let before = self.written.insert((forum, to), record.at);
         let was_quiet = before.is_none_or(|before| record.at.0.abs_diff(before.0) >= QUIET_MS);
-        was_quiet.then(|| Said { record: record.id.get(), at: record.at, forum, task, to, message })
+        was_quiet.then(|| Said {
+            record: record.id.get(),
+            at: record.at,
+            forum,
+            task,
+            to,
+            message_id: message.id,
+            author: message.author_id.unwrap_or(0),
+        })
     }
 }
 

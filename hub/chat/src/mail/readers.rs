@@ -2,32 +2,32 @@
 
 use std::{sync::Arc, time::Duration};
 
-use loop_atomjump::{ForumWindow, Words, words_of};
+use loop_atomjump::{ForumWindow, Message, State, Words, words_of};
 use loop_hub_consensus::log::AgreedLog;
 use loop_hub_gateway::CallError;
 use loop_proto::{
-    ids::{EmailKey, TaskId},
+    ids::{ForumId, ForumKey, TaskId},
     php_params::{Limits, Params},
     v1,
 };
-use loop_raft_store::machine::{Exclusion, HubState, Principal, Record, mail::Told};
+use loop_raft_store::machine::{
+    Exclusion, Forum, HubState, Principal, Record,
+    sites::{Entry, Queue, Value},
+};
 use percent_encoding::{NON_ALPHANUMERIC, percent_encode};
-use prost::Message;
+use prost::Message as _;
 use tokio::time::Instant;
 
 use super::{
     letters::Notice,
-    news::{Audience, QUIET_MS, Said},
+    news::{Audience, QUIET_MS},
 };
-use crate::windows::Windows;
+use crate::{access::Grant, windows::Windows};
 
 /// How long a forum's replicas may take to say who subscribes.
-pub const ROWS_WITHIN: Duration = Duration::from_secs(5);
-/// Accounts looked up in one go while the state is locked for reading.
-const PORTION: usize = 1024;
+const ROWS_WITHIN: Duration = Duration::from_secs(5);
 
 /// Where it is known who is told, and what.
-#[derive(Clone)]
 pub struct Readers {
     /// What is agreed.
     pub log: AgreedLog,
@@ -37,76 +37,73 @@ pub struct Readers {
     pub public_url: String,
 }
 
-/// Who reads a message, in the order in which they are told.
+/// Who reads a message, in ascending order.
 type Users = Vec<u32>;
 
-/// Each recipient of a message has a place in the order of mails, an account, and a notice.
-pub type Recipients = Vec<(Told, EmailKey, Arc<Notice>)>;
-
 impl Readers {
-    /// Returns each person who is told of a message, in the order of their mails. It fails if the forum cannot be loaded now.
-    pub async fn of(&self, said: &Arc<Said>, within: Duration) -> Result<Recipients, CallError> {
-        let mut told = Vec::new();
-        // Most forums have no subscribers, and most people no account: then nobody is asked for the forum's rows.
-        if !self.log.read(|state| may_tell_anybody(state, said)) {
-            return Ok(told);
-        }
-        let Some((users, notice)) = self.notice(said, within).await? else { return Ok(told) };
-        let notice = Arc::new(notice);
-
-        // Only who has shown that they read the mail of their address.
-        let reader = |state: &HubState, user: u32| {
-            let account = state.accounts().of_user(user).filter(|account| account.is_confirmed)?;
-            Some((Told { record: said.record, user }, EmailKey::of(&account.email), notice.clone()))
-        };
-        for users in users.chunks(PORTION) {
-            self.log.read(|state| told.extend(users.iter().filter_map(|user| reader(state, *user))));
-        }
-        Ok(told)
+    /// Returns each user who is told of the message of this notice. It fails if the forum cannot be loaded now.
+    pub async fn of(&self, notice: &Entry) -> Result<Users, CallError> {
+        let found = self.look_up(notice, None).await?;
+        Ok(found.map(|(users, _)| users).unwrap_or_default())
     }
 
-    /// What this person is told of the same message now. `None`: nothing any more. While a mail waits people delete what they have
-    /// written, come back by themselves, or want to hear no more.
-    pub async fn again(&self, notice: &Notice, user: u32) -> Result<Option<Notice>, CallError> {
-        let found = self.notice(&notice.said, ROWS_WITHIN).await?;
-        Ok(found.filter(|(users, _)| users.contains(&user)).map(|(_, notice)| notice))
+    /// Returns what this user is told now, if anything. While a mail waits, people delete what they have written, come back by
+    /// themselves, or want to hear no more.
+    pub async fn notice_for(&self, user: u32, notice: &Entry) -> Result<Option<Notice>, CallError> {
+        let found = self.look_up(notice, Some(user)).await?;
+        Ok(found.filter(|(users, _)| !users.is_empty()).map(|(_, notice)| notice))
     }
 
-    /// What is told of a message, and to whom; `None`: it is deleted.
-    async fn notice(&self, said: &Arc<Said>, within: Duration) -> Result<Option<(Users, Notice)>, CallError> {
-        let message = &said.message;
+    /// Loads the message of a notice, unless it has been deleted.
+    async fn message(
+        &self,
+        notice: &Entry,
+        until: Instant,
+    ) -> Result<Option<(ForumId, v1::MessageStored)>, CallError> {
+        let Value::Notification(about) = &notice.value else { return Ok(None) };
+        let key = ForumKey(notice.key.scope.0);
         // The window has a record a moment after the log.
         self.log.state().wait_told().await.map_err(|_| CallError::NoLeader)?;
-        // The window may have been trimmed since, and know nothing of it.
-        let is_deleted =
-            |key| self.log.read(|state| state.tombstones().covers(key, message.id, message.shouted_at_s));
-        if self.log.read(|state| Some(state.forum(said.forum)?.key)).is_some_and(is_deleted) {
-            return Ok(None);
-        }
-        let look = self.windows.read(Some(said.forum), Instant::now() + within, |view| {
+        let Some(forum) = self.log.read(|state| state.forum_by_key(key)) else { return Ok(None) };
+
+        let row = self.windows.row(Grant::of_hub(forum), about.message_id, until).await?;
+        let stands = |row: &v1::MessageStored| {
+            let is_deleted = self.log.read(|state| state.tombstones().covers(key, row.id, row.shouted_at_s));
+            !is_deleted && Message::from_row(row).state == State::Published
+        };
+        Ok(row.filter(stands).map(|row| (forum, row)))
+    }
+
+    /// Returns who is told of the message of a notice, and what. With `only`, it asks that of one user.
+    async fn look_up(&self, notice: &Entry, only: Option<u32>) -> Result<Option<(Users, Notice)>, CallError> {
+        let until = Instant::now() + ROWS_WITHIN;
+        let Some((forum, message)) = self.message(notice, until).await? else { return Ok(None) };
+        let Some(to) = Audience::of(&message) else { return Ok(None) };
+        let owner = self.log.read(|state| state.forum(forum)?.access.owner);
+        let look = self.windows.read(Some(forum), until, |view| {
             let Some(window) = view.window else { return Ok(None) };
             let Some(row) = window.forum() else { return Ok(None) };
-            if !is_there(window, message) {
-                return Ok(None);
-            }
-            // It may have been edited while its mail waits.
-            let current = window.message(message.id, false).flatten();
-            let current = current.as_ref().map_or(message, |row| &row.message);
-            let text = loop_atomjump::Message::from_row(current).text.to_owned();
-            Ok(Some((listeners(window, said), row.title.clone(), row.password_hash.is_some(), text)))
+            Ok(Some((listeners(window, to, &message, owner), row.title.clone(), row.password_hash.is_some())))
         });
-        let Some((mut users, title, had_password, text)) = look.await? else { return Ok(None) };
-        self.windows.require_confirmed_subscribers(said.forum)?;
+        let Some((mut users, title, had_password)) = look.await? else { return Ok(None) };
+        self.windows.require_confirmed_subscribers(forum)?;
+        users.retain(|user| only.is_none_or(|only| only == *user));
+
+        let key = ForumKey(notice.key.scope.0);
         let now = self.log.now();
-        self.log.read(|state| {
-            let access =
-                |user| Some(state.access(Principal::User(user), state.forum(said.forum)?.key, None, now));
-            users.retain(|user| matches!(access(*user), Some(Ok(_) | Err(Exclusion::Password))));
-        });
         let is_open = self.log.read(|state| {
-            state.forum(said.forum).is_some() && !state.is_shut_out(None, said.forum) && !had_password
+            let may_read = |user| {
+                matches!(
+                    state.access(Principal::User(user), key, None, now),
+                    Ok(_) | Err(Exclusion::Password)
+                )
+            };
+            users.retain(|user| has_confirmed_address(state, *user) && may_read(*user));
+            state.forum(forum).is_some() && !state.is_shut_out(None, forum) && !had_password
         });
-        let (name, language) = self.place(said.task);
+        users.sort_unstable();
+
+        let (name, language) = self.place(TaskId::new(Queue::position(&notice.key)));
         let author = match message.author_name.as_str() {
             "" => language.say("nobody").to_owned(),
             name => loop_atomjump::display_name(name, message.author_id),
@@ -116,10 +113,11 @@ impl Readers {
             format!("{}/search-secure.php?uniqueFeedbackId={name}", self.public_url)
         };
         let notice = Notice {
-            said: said.clone(),
+            forum,
+            to,
             title: if title.is_empty() { self.public_url.clone() } else { title },
             author,
-            text: is_open.then_some(text),
+            text: is_open.then(|| Message::from_row(&message).text.to_owned()),
             link: name.map(link),
             language,
         };
@@ -127,8 +125,8 @@ impl Readers {
     }
 
     /// The forum's name, and the language of whoever has sent this. Both are known for as long as the log has the task.
-    fn place(&self, task: TaskId) -> (Option<Vec<u8>>, &'static Words) {
-        let record = self.log.read(|state| state.record(task).cloned());
+    fn place(&self, task: Option<TaskId>) -> (Option<Vec<u8>>, &'static Words) {
+        let record = self.log.read(|state| state.record(task?).cloned());
         let task = record.as_deref().and_then(Record::task);
         let request = task.and_then(|task| v1::ClientRequest::decode(task.request.clone()).ok());
         let read = |request: &v1::ClientRequest| {
@@ -144,27 +142,34 @@ impl Readers {
     }
 }
 
-/// Whether anybody can be told of it, as far as the hubs know by themselves.
-fn may_tell_anybody(state: &HubState, said: &Said) -> bool {
-    match said.to {
+/// Returns whether a user has shown that they read the mail of their account's address.
+fn has_confirmed_address(state: &HubState, user: u32) -> bool {
+    state.accounts().of_user(user).is_some_and(|account| account.is_confirmed)
+}
+
+/// Returns whether anybody can be told of a message, as far as the hubs know by themselves.
+///
+/// Most forums have no subscribers, and most people no account. Then no peer is asked for the forum's rows.
+pub(super) fn may_tell_anybody(state: &HubState, forum: &Forum, to: Audience) -> bool {
+    match (to, forum.subscribers()) {
+        (Audience::Forum, Some(list)) => !list.user_ids.is_empty(),
         // The first one who subscribes makes the user who stands for all of them.
-        Audience::Forum => state.forum(said.forum).is_some_and(|forum| forum.access.group_user.is_some()),
-        Audience::User(user) => {
+        (Audience::Forum, None) => forum.group_user().is_some(),
+        (Audience::User(user), _) => {
             // A site that sends digests has it in its outbox.
-            let site = state.forum(said.forum).and_then(|forum| state.sites().of_forum(forum.key));
-            state.accounts().of_user(user).is_some_and(|account| account.is_confirmed)
+            let site = state.sites().of_forum(forum.key);
+            has_confirmed_address(state, user)
                 && site.is_none_or(|site| state.mail_topics(site, user).is_none())
         }
     }
 }
 
 /// Who is told of a message.
-fn listeners(window: &ForumWindow, said: &Said) -> Users {
-    let message = &said.message;
+fn listeners(window: &ForumWindow, to: Audience, message: &v1::MessageStored, owner: Option<u32>) -> Users {
     let group = window.forum().and_then(|row| row.group_user_id);
     let is_for_group = group.is_some() && message.whisper_to_id == group;
-    match said.to {
-        Audience::User(user) if hears_of_whispers(window, user, message) => vec![user],
+    match to {
+        Audience::User(user) if hears_of_whispers(window, user, message, owner) => vec![user],
         Audience::User(_) => Vec::new(),
         // Anybody can write to the address of all subscribers.
         Audience::Forum if !message.whisper_to_address.is_empty() && !is_for_group => Vec::new(),
@@ -177,40 +182,30 @@ fn listeners(window: &ForumWindow, said: &Said) -> Users {
 
 /// Whether somebody is told that this was written to them. Whoever has never written in the forum did not give anybody there a reason to:
 /// strangers must not have us send mails to whom they like. Whoever has written there lately sees it, and whoever has subscribed no more
-/// wants no mail from there.
-fn hears_of_whispers(window: &ForumWindow, user: u32, message: &v1::MessageStored) -> bool {
+/// wants no mail from there. The forum's owner need not have written there.
+fn hears_of_whispers(
+    window: &ForumWindow,
+    user: u32,
+    message: &v1::MessageStored,
+    owner: Option<u32>,
+) -> bool {
     let lately_s = message.shouted_at_s.saturating_sub(QUIET_MS / 1000);
     let last = window.active_before(None).find(|row| row.author_id == Some(user)).map(|row| row.shouted_at_s);
     let subscription = window.subscriptions().find(|row| row.user_id == user).map(|row| row.active);
-    let is_known = subscription.unwrap_or(last.is_some());
+    let is_known = subscription.unwrap_or(last.is_some() || owner == Some(user));
     is_known && message.author_id != Some(user) && last.is_none_or(|last_s| last_s < lately_s)
-}
-
-/// Whether nobody has deleted it. Of what is older than a forum's window that is not known.
-fn is_there(window: &ForumWindow, message: &v1::MessageStored) -> bool {
-    match window.message(message.id, false) {
-        Some(row) => row.is_some_and(|row| row.message.active),
-        None => window.below().is_some_and(|(floor, _)| (message.shouted_at_s, message.id) < floor),
-    }
 }
 
 #[cfg(test)]
 mod tests {
     use loop_atomjump::Rows;
-    use loop_proto::{
-        ids::{ForumId, HubTime},
-        v1::command::Body,
-    };
+    use loop_proto::{ids::EmailKey, v1::command::Body};
     use loop_raft_store::machine::{self, Bounds, level};
 
     use super::*;
 
     const ANN: &str = "ann@example.org";
     const MINUTE_S: u64 = 60;
-
-    fn said(forum: ForumId, to: Audience, message: v1::MessageStored) -> Said {
-        Said { record: 5, at: HubTime(0), forum, task: TaskId::new(4).unwrap(), to, message }
-    }
 
     #[test]
     fn no_forum_is_looked_into_for_the_sake_of_nobody() {
@@ -233,7 +228,7 @@ mod tests {
         let ann = state.accounts().get(ANN).unwrap().user;
         let asks = |state: &HubState| {
             [Audience::Forum, Audience::User(ann), Audience::User(ann + 1)]
-                .map(|to| may_tell_anybody(state, &said(forum, to, v1::MessageStored::default())))
+                .map(|to| may_tell_anybody(state, state.forum(forum).unwrap(), to))
         };
         assert_eq!(asks(&state), [false; 3], "nobody subscribes, and nobody knows whose address that is");
         let (session_id, forum_id) = ("aaa".to_owned(), forum.get());
@@ -247,7 +242,7 @@ mod tests {
 
     #[test]
     fn whoever_is_away_hears_of_private_messages_and_strangers_cannot_have_anybody_mailed() {
-        let [present, away, unsubscribed, subscriber, stranger] = [1, 2, 3, 4, 5];
+        let [present, away, unsubscribed, subscriber, stranger, owner, unknown] = [1, 2, 3, 4, 5, 6, 7];
         let now_s = 1000 * MINUTE_S;
         let message = |id, author, minutes_ago| v1::MessageStored {
             id,
@@ -264,15 +259,20 @@ mod tests {
             is_complete: true,
         };
         let window = ForumWindow::new(rows, 100);
-        let forum = ForumId::new(7).unwrap();
         let told = |to, address: &str, whisper_to_id| {
             let whisper_to_address = address.to_owned();
             let message = v1::MessageStored { whisper_to_address, whisper_to_id, ..message(10, stranger, 0) };
-            listeners(&window, &said(forum, to, message))
+            listeners(&window, to, &message, Some(owner))
         };
-        for (user, hears) in
-            [(present, false), (away, true), (unsubscribed, false), (subscriber, true), (stranger, false)]
-        {
+        for (user, hears) in [
+            (present, false),
+            (away, true),
+            (unsubscribed, false),
+            (subscriber, true),
+            (stranger, false),
+            (owner, true),
+            (unknown, false),
+        ] {
             let users = if hears { vec![user] } else { vec![] };
             assert_eq!(told(Audience::User(user), "192.1.2.3", Some(user)), users, "{user}");
         }

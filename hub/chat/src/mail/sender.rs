@@ -1,29 +1,31 @@
-//! The leading hub's work: finds out what is due, claims one mail after another, and hands them to the mail server.
+//! The leader's duty that hands the mails of the outbox to the mail server, one after another.
 
-use std::{collections::VecDeque, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet, VecDeque},
+    sync::Arc,
+    time::Duration,
+};
 
-use futures::future::{BoxFuture, join_all};
+use futures::future::{BoxFuture, join};
 use lettre::Message;
 use loop_atomjump::Words;
 use loop_hub_consensus::{
     duties::{self, Duty, Failure, RunsOn, Work},
-    log::{AgreedLog, PROPOSE_WITHIN, ProposeError},
+    log::{AgreedLog, PROPOSE_WITHIN},
     raft::HubRaftNode,
 };
 use loop_hub_gateway::CallError;
-use loop_net::{
-    buckets::{Buckets, Pace},
-    io::Io,
-};
+use loop_net::{buckets::Buckets, io::Io};
 use loop_proto::{
-    ids::{EmailKey, ForumId},
+    ids::EmailKey,
     overload::Resource,
     problems::{Action, Urgency},
-    v1::{self, MailKind, command::Body},
+    sites::Scope,
+    v1::MailKind,
 };
 use loop_raft_store::machine::{
-    HubState, level,
-    mail::{AskedMail, Told},
+    HubState,
+    mail::AskedMail,
     sites::{Destination, Queue},
 };
 use metrics::counter;
@@ -35,14 +37,14 @@ use tokio_util::sync::CancellationToken;
 
 use super::{
     digests::{Digests, Prepared},
-    due::{Due, delay_forum, time_left},
     health::ServerHealth,
     letters::{About, Letters, Notice},
-    news::News,
-    postponed::{Announcement, LookedUp, Postponed},
-    readers::{ROWS_WITHIN, Readers},
+    notices,
+    readers::Readers,
+    retries::{FOR_FORUM, FOR_MAIL, Retries},
     smtp::{Answer, Conversation},
     test_mail,
+    waiting::{self, CROWDED_FROM, PACE, Ticket, UNADDRESSED, Waiting, note},
 };
 use crate::{
     accounts::{Links, address},
@@ -55,20 +57,18 @@ use crate::{
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// What a new leader gives peers to show up before it asks them who subscribes.
 const SETTLE: Duration = Duration::from_secs(3);
-/// Other mail waits for the first look-up of a message's subscribers, so a slower forum is postponed.
-const FIRST_LOOK_WITHIN: Duration = Duration::from_secs(1);
+/// One pass sends or gives up at most so many notices, so that digests get their turn.
+const NOTICES_PER_PASS: usize = 256;
 /// How long a mail server is left alone that cannot be reached: at first, and at most.
 const AWAY: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(300));
-/// How often a hub asks whether it has claimed a mail.
-const CLAIMS_MAX: usize = 3;
-/// Mails of one kind to one account: never more than ten in an hour, and five where it goes on.
-const PACE: Pace = Pace { burst: 5, every: Duration::from_secs(720) };
+/// A mail server that takes a text and then says nothing has probably delivered it. So it gets the same mail only so often.
+const UNCONFIRMED_MAX: u32 = 3;
 /// Accounts whose mails are counted.
 const PACES_MAX: usize = 65_536;
 /// What digests are called in logs and metrics.
 const DIGEST: &str = "digest";
 
-/// A hub that has lost the lead still sends the mails that it has claimed, so every hub has this duty.
+/// Only the leader sends the outbox. Every hub has the duty all the same, because each can send a test mail and report its result.
 const MAIL: Duty = Duty {
     name: "mail",
     about: "hands mail to the mail server",
@@ -104,25 +104,23 @@ pub struct Mailer {
     readers: Readers,
     letters: Letters,
     paces: Buckets<(EmailKey, &'static str)>,
-    /// Held while a mail is claimed and handed over.
+    /// Held while a mail is handed over and taken out of the outbox.
     under_way: Mutex<()>,
     health: parking_lot::Mutex<ServerHealth>,
     shutdown: CancellationToken,
 }
 
-/// What one hub has in hand.
+/// The timers of one hub. Another leader starts them again, and loses nothing.
 struct Desk {
     /// Since when it leads; nothing: it does not.
     leads_since: Option<Instant>,
-    /// While it leads.
-    news: Option<News>,
-    asked: VecDeque<Due>,
-    /// When it was looked what was asked for.
-    asked_at: Instant,
-    notices: VecDeque<Due>,
-    postponed: Postponed,
-    /// Claimed by this hub, and wanted later.
-    again: VecDeque<Due>,
+    retries: Retries<Ticket>,
+    /// The notices about these forums do not wait for their peers one after another.
+    silent_forums: Retries<Scope>,
+    /// The mail server has refused these notices with a visitor's words, so they go without them.
+    plain: BTreeSet<Ticket>,
+    /// This counts how often the mail server has taken a mail's text without confirming it.
+    unconfirmed: BTreeMap<Ticket, u32>,
     digests: Digests,
     /// When the mail server is tried next.
     next_try: Instant,
@@ -140,8 +138,9 @@ impl Work for Shift<'_> {
     fn pass(&mut self) -> BoxFuture<'_, Result<(), Failure>> {
         Box::pin(async {
             if !self.mailer.shutdown.is_cancelled() {
-                self.mailer.look(&mut self.desk).await;
+                self.mailer.follow_lead(&mut self.desk);
                 if Instant::now() >= self.desk.next_try {
+                    self.mailer.give_up_stale(&self.desk).await;
                     self.mailer.work(&mut self.desk).await;
                 }
             }
@@ -156,7 +155,7 @@ impl Mailer {
         let MailerParts { config, links, raft, log, windows, io, shutdown } = parts;
         let public_url = links.public_url().to_owned();
         // An alert uses these, and Prometheus does not count the first value of a series as an increase.
-        for kind in About::KINDS.into_iter().chain([DIGEST]) {
+        for kind in waiting::KINDS.into_iter().chain([DIGEST]) {
             counter!("loop_mails_total", "kind" => kind, "outcome" => "refused").increment(0);
             counter!("loop_mails_total", "kind" => kind, "outcome" => "given_up").increment(0);
         }
@@ -180,7 +179,8 @@ impl Mailer {
                 let digests = Digests::new(self.log.clone(), self.readers.windows.clone());
                 Box::new(Shift { mailer: &self, desk: Desk::new(Instant::now(), digests) }) as Box<dyn Work>
             };
-            duties::run(&MAIL, &self.log, &self.raft, &new_shift).await;
+            let sending = duties::run(&MAIL, &self.log, &self.raft, &new_shift);
+            join(sending, notices::run(&self.readers, &self.raft, &self.letters.io)).await;
         })
     }
 
@@ -216,109 +216,93 @@ impl Mailer {
         failed_test.map_or(Ok(()), |sentence| Err(Failure::alarm(Urgency::NotUrgent, sentence)))
     }
 
-    /// Finds out what is due.
-    async fn look(&self, desk: &mut Desk) {
-        self.look_for_asked(desk);
-        if desk.leads_since.is_none_or(|since| since.elapsed() < SETTLE) {
-            return;
-        }
-        let told = |state: &HubState| (state.level() >= level::MAIL).then(|| state.mail().told());
-        let Some(told) = self.log.read(told) else { return };
-        if desk.notices.is_empty() {
-            let again = |messages| look_up(self.readers.clone(), messages, ROWS_WITHIN);
-            let found = desk.postponed.retry(Instant::now(), again);
-            self.announce(desk, found, told);
-        }
-
-        let now = Instant::now();
-        // Most forums have no subscribers: then the next messages are looked at.
-        while desk.notices.is_empty() && now.elapsed() < CHECK_INTERVAL {
-            let news = desk.news.get_or_insert_with(|| self.log.read(News::new));
-            let mut said = news.hear(&self.log).await;
-            if said.is_empty() {
-                return;
-            }
-            // Of those before it all are told.
-            said.retain(|said| said.record >= told.record);
-            let messages = said.into_iter().map(|said| {
-                let until = now + time_left(said.at, self.log.now());
-                Announcement { said: Arc::new(said), told, until }
-            });
-            let found = look_up(self.readers.clone(), messages.collect(), FIRST_LOOK_WITHIN).await;
-            for (message, _) in found.iter().filter(|(_, readers)| readers.is_none()) {
-                tracing::info!(forum = %message.said.forum, "mails to subscribers wait for their forum's peers");
-            }
-            self.announce(desk, found, told);
-        }
+    fn is_sender(&self) -> bool {
+        self.raft.is_leader() && !self.log.read(|state| state.sites().backups().is_drill)
     }
 
-    /// Queues the mails about these messages, or postpones them. The mails up to `claimed` can no longer be claimed.
-    fn announce(&self, desk: &mut Desk, found: LookedUp, claimed: Told) {
-        let now = Instant::now();
-        for (message, readers) in found {
-            let Some(readers) = readers else {
-                if let Some(lost) = desk.postponed.add(message, now) {
-                    self.give_up("message", Some(lost.said.forum), lost.until);
-                }
-                continue;
-            };
-            for (notice, to, about) in readers.into_iter().filter(|(notice, ..)| *notice > message.told) {
-                let claim = v1::ClaimMail { asked: 0, record_id: notice.record, user_id: notice.user };
-                let due = Due::new(to, About::Message(about), claim, now, message.until);
-                if notice > claimed {
-                    desk.notices.push_back(due);
-                } else if self.is_within_pace(&due) {
-                    // This hub has claimed a later mail meanwhile, so no other hub will send this one.
-                    desk.notices.push_back(Due { claim: None, ..due });
-                }
-            }
-        }
-    }
-
-    /// Counts a mail towards its recipient's rate limit.
-    fn is_within_pace(&self, due: &Due) -> bool {
-        let is_allowed = self.paces.take(1, &[((due.to, due.about.kind()), PACE)]).is_ok();
-        if !is_allowed {
-            note(due.about.kind(), "too_many", "");
-        }
-        is_allowed
-    }
-
-    /// Finds out what was asked for. A hub that leads no more is left with what it has claimed.
-    fn look_for_asked(&self, desk: &mut Desk) {
-        let now = Instant::now();
-        desk.asked.clear();
-        desk.asked_at = now;
+    /// Notes whether this hub leads, and forgets the timers of the mails that have left the outbox.
+    fn follow_lead(&self, desk: &mut Desk) {
         self.letters.links.set_level(self.log.read(HubState::level));
-        if !self.raft.is_leader() || self.log.read(|state| state.sites().backups().is_drill) {
-            (desk.leads_since, desk.news) = (None, None);
-            desk.notices.clear();
-            desk.postponed = Postponed::default();
-            if desk.again.is_empty() {
-                // This hub makes no further attempt, so it would never learn that the server works again.
-                self.health.lock().forget_failures();
-            }
-            return;
+        if self.is_sender() {
+            desk.leads_since.get_or_insert_with(Instant::now);
+        } else {
+            desk.leads_since = None;
+            // This hub makes no further attempt, so it would never learn that the server works again.
+            self.health.lock().forget_failures();
         }
-        desk.leads_since = desk.leads_since.or(Some(now));
         self.log.read(|state| {
-            desk.asked.extend(state.mail().asked().map(|(number, asked)| {
-                let until = now + time_left(asked.asked_at, state.elapsed_time());
-                let claim = v1::ClaimMail { asked: number, ..Default::default() };
-                Due::new(asked.mail.account, about(asked), claim, now, until)
-            }));
+            desk.retries.retain(|ticket| ticket.is_in(state));
+            desk.plain.retain(|ticket| ticket.is_in(state));
+            desk.unconfirmed.retain(|ticket, _| ticket.is_in(state));
+            desk.silent_forums.retain(|forum| waiting::has_notices(state, *forum));
         });
     }
 
-    /// The next mail. Whoever asks for one while thousands of subscribers are told does not wait for these.
-    fn next(&self, desk: &mut Desk, with_notices: bool) -> Option<Due> {
-        if desk.asked_at.elapsed() >= CHECK_INTERVAL {
-            self.look_for_asked(desk);
+    /// Takes out the mails that have waited too long, and the links that take the room of new ones.
+    async fn give_up_stale(&self, desk: &Desk) {
+        if desk.leads_since.is_none() {
+            return;
         }
-        desk.next(Instant::now(), with_notices)
+        let outdated: Vec<_> = self.log.read(|state| {
+            let all = waiting::links(state).chain(waiting::notices(state));
+            all.filter(|mail| mail.is_outdated(state)).take(NOTICES_PER_PASS).collect()
+        });
+        for mail in outdated {
+            self.give_up(&mail, "it has waited for over a day").await;
+        }
+
+        let crowding: Vec<_> = self.log.read(|state| {
+            let links = waiting::links(state);
+            let excess = links.len().saturating_sub(CROWDED_FROM);
+            let is_stuck =
+                |mail: &Waiting| desk.retries.was_tried(&mail.ticket()) || !self.has_allowance(state, mail);
+            links.filter(is_stuck).take(excess).collect()
+        });
+        for mail in crowding {
+            self.log.refusals().count(Resource::Mail);
+            self.give_up(&mail, "too many mails wait").await;
+        }
     }
 
-    /// Sends what is due. Nothing is claimed before the mail server is reached.
+    async fn give_up(&self, mail: &Waiting, why: &str) {
+        if mail.remove(&self.log).await.is_ok() {
+            counter!("loop_mails_total", "kind" => mail.kind(), "outcome" => "given_up").increment(1);
+            tracing::warn!(kind = mail.kind(), why, "a mail was given up");
+        }
+    }
+
+    /// Returns whether the rate limit of its recipient allows a mail now.
+    fn has_allowance(&self, state: &HubState, mail: &Waiting) -> bool {
+        mail.account(state).is_none_or(|to| self.paces.look(1, &[((to, mail.kind()), PACE)]).is_ok())
+    }
+
+    /// Counts a mail towards that limit, and returns whether it is within it.
+    fn take_allowance(&self, mail: &Waiting) -> bool {
+        let to = self.log.read(|state| mail.account(state));
+        to.is_none_or(|to| self.paces.take(1, &[((to, mail.kind()), PACE)]).is_ok())
+    }
+
+    /// Returns the oldest link that may be sent now. One above the rate limit waits, because somebody has asked for it.
+    fn next_link(&self, desk: &Desk) -> Option<Waiting> {
+        let now = Instant::now();
+        self.log.read(|state| {
+            waiting::links(state).find(|mail| {
+                let is_allowed = desk.retries.was_tried(&mail.ticket()) || self.has_allowance(state, mail);
+                is_allowed && desk.is_due(mail, now)
+            })
+        })
+    }
+
+    fn due_notices(&self, desk: &Desk) -> VecDeque<Waiting> {
+        let now = Instant::now();
+        self.log.read(|state| {
+            let addressed =
+                waiting::notices(state).filter(|mail| !matches!(mail, Waiting::Notice(UNADDRESSED, _)));
+            addressed.filter(|mail| desk.is_due(mail, now)).take(NOTICES_PER_PASS).collect()
+        })
+    }
+
+    /// Sends what is due.
     async fn work(&self, desk: &mut Desk) {
         let mut open = None;
         // Tried without a mail as well, so that operators are not told of it for longer than it lasts.
@@ -330,29 +314,40 @@ impl Mailer {
         }
         let is_settled = desk.leads_since.is_some_and(|since| since.elapsed() >= SETTLE);
         let mut queues = VecDeque::from(if is_settled { desk.digests.due() } else { Vec::new() });
-        loop {
+        let mut notices = if is_settled { self.due_notices(desk) } else { VecDeque::new() };
+        while self.is_sender() {
             // Whoever has asked for a mail is served first, and subscribers are served last.
-            let due = self.next(desk, queues.is_empty());
-            // Another site's digest may have used up what its address may get.
-            let is_ready = |queue: &Queue| desk.leads_since.is_some() && desk.digests.is_ready(*queue);
-            let queue =
-                due.is_none().then(|| std::iter::from_fn(|| queues.pop_front()).find(is_ready)).flatten();
-            if due.is_none() && queue.is_none() {
-                break;
-            }
+            let next = self.next_link(desk).map(Next::Single);
+            let next = next.or_else(|| {
+                // Another site's digest may have used up what its address may get.
+                let ready =
+                    std::iter::from_fn(|| queues.pop_front()).find(|queue| desk.digests.is_ready(*queue));
+                ready.map(Next::Digest)
+            });
+            let next = next.or_else(|| {
+                let due =
+                    std::iter::from_fn(|| notices.pop_front()).find(|mail| desk.is_due(mail, Instant::now()));
+                due.map(Next::Single)
+            });
+            let Some(next) = next else { break };
+
             let mut conversation = match open.take() {
                 Some(conversation) => conversation,
                 None => match self.begin(desk).await {
                     Some(conversation) => conversation,
-                    None => return due.into_iter().for_each(|due| desk.put_back(due)),
+                    None => return,
                 },
             };
             let _under_way = self.under_way.lock().await;
-            let goes_on = match (due, queue) {
-                _ if self.shutdown.is_cancelled() => return,
-                (Some(due), _) => self.send(due, &mut conversation, desk).await,
-                (_, Some(queue)) => self.send_digest(queue, &mut conversation, &mut desk.digests).await,
-                (None, None) => break,
+            // A leader that is cut off would not know what has been sent, read or erased since.
+            if self.shutdown.is_cancelled()
+                || self.log.fresh(self.log.deadline(PROPOSE_WITHIN)).await.is_err()
+            {
+                return;
+            }
+            let goes_on = match next {
+                Next::Single(mail) => self.send(&mail, &mut conversation, desk).await,
+                Next::Digest(queue) => self.send_digest(queue, &mut conversation, &mut desk.digests).await,
             };
             open = goes_on.then_some(conversation);
             self.log.duties().report(&MAIL, self.outcome());
@@ -379,56 +374,55 @@ impl Mailer {
         }
     }
 
-    /// Claims a mail and hands it over. Whether the conversation goes on.
-    async fn send(&self, mut due: Due, conversation: &mut Conversation, desk: &mut Desk) -> bool {
-        let kind = due.about.kind();
-        if let Some(claim) = due.claim.take()
-            && !(self.claim(claim).await && self.is_within_pace(&due))
-        {
+    /// Hands over a link or a notice, and takes it out of the outbox if that is final. Returns whether the conversation goes on.
+    async fn send(&self, mail: &Waiting, conversation: &mut Conversation, desk: &mut Desk) -> bool {
+        let ticket = mail.ticket();
+        if !self.log.read(|state| ticket.is_in(state)) {
             return true;
         }
-        if Instant::now() >= due.until {
-            self.give_up(kind, due.forum(), due.until);
+        let quotes = mail.forum().is_some() && !desk.plain.contains(&ticket);
+        let random = self.letters.io.random_id()[0];
+        let Ok(letter) = self.letter(mail, quotes).await else {
+            let forum = mail.forum().expect("only a notice needs a forum");
+            desk.silent_forums.pause(forum, Instant::now(), random);
             return true;
-        }
-        let quotes = matches!(due.about, About::Message(_)) && !due.is_plain;
-        let outcome = match self.letter(&due).await {
-            Ok(Some(letter)) => self.hand_over(conversation, &letter, kind, quotes).await,
-            Ok(None) => {
-                note(kind, "too_late", "");
-                return true;
-            }
-            Err(_) => {
-                delay_forum(&mut desk.again, due.forum(), Instant::now());
-                self.try_later(due, desk);
-                return true;
-            }
         };
-        match outcome {
-            Some(Outcome::Refused) if quotes => desk.again.push_front(Due { is_plain: true, ..due }),
-            Some(Outcome::NotNow(_)) => self.try_later(due, desk),
-            _ => {}
-        }
-        outcome == Some(Outcome::Delivered)
-    }
 
-    /// Keeps a claimed mail for another attempt.
-    fn try_later(&self, due: Due, desk: &mut Desk) {
-        if let Some(lost) = due.queue_again(&mut desk.again, Instant::now(), self.letters.io.random_id()[0]) {
-            self.give_up(lost.about.kind(), lost.forum(), lost.until);
+        let is_retry = desk.retries.was_tried(&ticket);
+        // The pause also keeps a mail from being sent again at once if its removal fails.
+        desk.retries.pause(ticket, Instant::now(), random);
+        let mut goes_on = true;
+        match letter {
+            None => note(mail.kind(), "too_late", ""),
+            Some(_) if !is_retry && !self.take_allowance(mail) => note(mail.kind(), "too_many", ""),
+            Some(letter) => match self.hand_over(conversation, &letter, mail.kind(), quotes).await {
+                Some(Outcome::Delivered) => {}
+                Some(Outcome::Gone) => goes_on = false,
+                Some(Outcome::Refused) if quotes => {
+                    desk.plain.insert(ticket);
+                    desk.retries.end_pause(&ticket, Instant::now());
+                    return false;
+                }
+                // A refused one waits for the operator.
+                Some(Outcome::Refused | Outcome::NotNow(_)) => return false,
+                None => {
+                    let attempts = desk.unconfirmed.entry(ticket).or_default();
+                    *attempts += 1;
+                    if *attempts >= UNCONFIRMED_MAX {
+                        self.give_up(
+                            mail,
+                            "the mail server has taken its text several times, and never confirmed it",
+                        )
+                        .await;
+                    }
+                    return false;
+                }
+            },
         }
-    }
-
-    /// Counts and logs a mail that will never be sent. Before `until`, that happens only for lack of room.
-    fn give_up(&self, kind: &'static str, forum: Option<ForumId>, until: Instant) {
-        let why = if Instant::now() < until {
-            self.log.refusals().count(Resource::Mail);
-            "too many mails wait"
-        } else {
-            "it has waited for over a day"
-        };
-        counter!("loop_mails_total", "kind" => kind, "outcome" => "given_up").increment(1);
-        tracing::warn!(kind, forum = forum.map(tracing::field::display), why, "a mail was given up");
+        if let Err(error) = mail.remove(&self.log).await {
+            tracing::warn!(%error, "a mail may be sent a second time");
+        }
+        goes_on
     }
 
     /// Hands over a mail, and counts the outcome; `None`: that is not known. `quotes`: it may have visitors' words.
@@ -481,10 +475,6 @@ impl Mailer {
         digests: &mut Digests,
     ) -> bool {
         let kind = if let Destination::Confirmation(_) = queue.to { "address" } else { DIGEST };
-        // A leader that is cut off would not know what has been read or erased since.
-        if self.log.fresh(self.log.deadline(PROPOSE_WITHIN)).await.is_err() {
-            return true;
-        }
         let Prepared { letter, entries, quotes, to } = digests.prepare(queue, &self.letters).await;
         let mut is_gone = false;
         if let Some(letter) = letter {
@@ -509,40 +499,30 @@ impl Mailer {
     }
 
     /// Writes the mail as it must be now, unless nobody is to get it any more. It fails if its forum cannot be loaded.
-    async fn letter(&self, due: &Due) -> Result<Option<Message>, CallError> {
+    async fn letter(&self, mail: &Waiting, quotes: bool) -> Result<Option<Message>, CallError> {
+        let about = match mail {
+            Waiting::Link(_, asked) => self.log.read(|state| about(state, asked)),
+            Waiting::Notice(user, entry) => {
+                let Some(notice) = self.readers.notice_for(*user, entry).await? else { return Ok(None) };
+                About::Message(Notice { text: notice.text.filter(|_| quotes), ..notice })
+            }
+        };
         let account = self.log.read(|state| {
-            let mut account = state.accounts().by_key(&due.to)?.clone();
-            if let About::NewAddress(_) = due.about {
+            let mut account = state.accounts().by_key(&mail.account(state)?)?.clone();
+            if let About::NewAddress(_) = about {
                 let change = address::waiting(state).find(|change| change.user_id == account.user)?;
                 account.email.clone_from(&change.email);
             }
             Some(account)
         });
-        let Some(account) = account else { return Ok(None) };
-        let about = match &due.about {
-            About::Message(notice) => {
-                let Some(notice) = self.readers.again(notice, account.user).await? else { return Ok(None) };
-                About::Message(Arc::new(Notice { text: notice.text.filter(|_| !due.is_plain), ..notice }))
-            }
-            asked => asked.clone(),
-        };
-        Ok(self.letters.write(&about, &account, self.log.now()))
+        Ok(account.and_then(|account| self.letters.write(&about, &account, self.log.now())))
     }
+}
 
-    /// Whether this hub sends the mail, and nobody else ever will.
-    async fn claim(&self, claim: v1::ClaimMail) -> bool {
-        let request = self.log.new_request();
-        for _ in 0..CLAIMS_MAX {
-            match self.log.propose_as(request, Body::ClaimMail(claim), PROPOSE_WITHIN).await {
-                Ok(()) => return true,
-                Err(ProposeError::Rejected(_) | ProposeError::Closed) => return false,
-                // Asked again, it is told the same.
-                Err(ProposeError::NoLeader | ProposeError::Indeterminate) => {}
-            }
-        }
-        // Unless it was claimed without a word, the next leader finds it.
-        false
-    }
+/// What is handed to the mail server next.
+enum Next {
+    Single(Waiting),
+    Digest(Queue),
 }
 
 impl Desk {
@@ -550,52 +530,30 @@ impl Desk {
         Self {
             digests,
             leads_since: None,
-            news: None,
-            asked: VecDeque::new(),
-            asked_at: now,
-            notices: VecDeque::new(),
-            postponed: Postponed::default(),
-            again: VecDeque::new(),
+            retries: Retries::new(FOR_MAIL),
+            silent_forums: Retries::new(FOR_FORUM),
+            plain: BTreeSet::new(),
+            unconfirmed: BTreeMap::new(),
             next_try: now,
             away: AWAY.0,
         }
     }
 
-    /// Who has asked for a mail waits for it.
-    fn next(&mut self, now: Instant, with_notices: bool) -> Option<Due> {
-        if let Some(due) = self.asked.pop_front() {
-            return Some(due);
-        }
-        let again = self.again.iter().position(|due| due.from <= now);
-        again.and_then(|at| self.again.remove(at)).or_else(|| self.notices.pop_front_if(|_| with_notices))
-    }
-
-    /// What was asked for and not claimed is found again where it was.
-    fn put_back(&mut self, due: Due) {
-        match (&due.claim, &due.about) {
-            (None, _) => self.again.push_front(due),
-            (Some(_), About::Message(_)) => self.notices.push_front(due),
-            (Some(_), About::Password(_) | About::Address(_) | About::NewAddress(_)) => {}
-        }
+    fn is_due(&self, mail: &Waiting, now: Instant) -> bool {
+        let may_ask_forum = mail.forum().is_none_or(|forum| self.silent_forums.is_due(&forum, now));
+        may_ask_forum && self.retries.is_due(&mail.ticket(), now)
     }
 }
 
-async fn look_up(readers: Readers, messages: Vec<Announcement>, within: Duration) -> LookedUp {
-    let found = join_all(messages.iter().map(|message| readers.of(&message.said, within))).await;
-    messages.into_iter().zip(found.into_iter().map(Result::ok)).collect()
-}
-
-fn about(asked: &AskedMail) -> About {
+fn about(state: &HubState, asked: &AskedMail) -> About {
     let language = Words::or_english(&asked.mail.language);
+    let own_site = || {
+        let site = state.sites_owned_by(state.accounts().by_key(&asked.mail.account)?.user).next()?;
+        Some(state.sites().site(site)?.settings.as_ref()?.name.clone())
+    };
     match asked.mail.kind {
-        MailKind::Address => About::Address(language),
+        MailKind::Address => own_site().map_or(About::Address(language), |name| About::Owner(language, name)),
         MailKind::NewAddress => About::NewAddress(language),
         MailKind::Password | MailKind::Unspecified => About::Password(language),
     }
-}
-
-/// `why`: the mail server's answer, if it has not taken the mail.
-fn note(kind: &'static str, outcome: &'static str, why: &str) {
-    counter!("loop_mails_total", "kind" => kind, "outcome" => outcome).increment(1);
-    tracing::info!(kind, outcome, why, "a mail was due");
 }

@@ -1,6 +1,6 @@
 //! One conversation with a mail server, and what its answers mean for a mail. Its words are repeated only without addresses and links.
 
-use std::{error::Error as _, time::Duration};
+use std::{error::Error as _, io, time::Duration};
 
 use lettre::{
     Address, Message,
@@ -13,8 +13,8 @@ use lettre::{
         extension::{ClientId, Extension, MailBodyParameter, MailParameter},
     },
 };
-use loop_net::tls::is_this_machine;
-use tokio::time::timeout;
+use loop_net::tls::{Web, is_this_machine};
+use tokio::{task::spawn_blocking, time::timeout};
 
 use crate::{
     config::{Encryption, MailServer},
@@ -46,7 +46,8 @@ impl Conversation {
     pub async fn begin(server: &MailServer, name: &str) -> Result<Self, String> {
         match timeout(ANSWERED_WITHIN, connect(server, name)).await {
             Ok(Ok(connection)) => Ok(Self(connection)),
-            Ok(Err(error)) => {
+            Ok(Err(Unconnected::Untrusted(why))) => Err(why.to_string()),
+            Ok(Err(Unconnected::Smtp(error))) => {
                 let login =
                     server.login.iter().flat_map(|(user, password)| [user.as_str(), password.expose()]);
                 Err(reason(&error, &login.collect::<Vec<_>>()))
@@ -120,27 +121,43 @@ impl Conversation {
     }
 }
 
-async fn connect(server: &MailServer, name: &str) -> Result<AsyncSmtpConnection, Error> {
+/// Why there is no conversation.
+#[derive(Debug, thiserror::Error)]
+enum Unconnected {
+    #[error(transparent)]
+    Smtp(#[from] Error),
+    #[error(transparent)]
+    Untrusted(#[from] io::Error),
+}
+
+async fn connect(server: &MailServer, name: &str) -> Result<AsyncSmtpConnection, Unconnected> {
     let hello = ClientId::Domain(name.to_owned());
-    let verified = || TlsParameters::new(server.host.clone());
+    // The library still checks that the server has the key of its certificate. `check_certificate` does the rest.
+    let unchecked = || {
+        TlsParameters::builder(server.host.clone())
+            .dangerous_accept_invalid_certs(true)
+            .dangerous_accept_invalid_hostnames(true)
+            .build()
+    };
     let address = (server.host.as_str(), server.port);
     let open = |tls| AsyncSmtpConnection::connect_tokio1(address, Some(CONNECTED_WITHIN), &hello, tls, None);
-    let from_the_start = if server.encryption == Encryption::FromTheStart { Some(verified()?) } else { None };
+    let from_the_start =
+        if server.encryption == Encryption::FromTheStart { Some(unchecked()?) } else { None };
     let mut connection = open(from_the_start).await?;
     match server.encryption {
-        Encryption::StartTls => connection.starttls(verified()?, &hello).await?,
+        Encryption::FromTheStart => check_certificate(&server.host, connection.certificate_chain()?).await?,
+        Encryption::StartTls => {
+            connection.starttls(unchecked()?, &hello).await?;
+            check_certificate(&server.host, connection.certificate_chain()?).await?;
+        }
         Encryption::None if connection.can_starttls() => {
             // Local servers mostly have self-signed certificates, and plain text would be accepted anyway.
-            let any = TlsParameters::builder(server.host.clone())
-                .dangerous_accept_invalid_certs(true)
-                .dangerous_accept_invalid_hostnames(true)
-                .build()?;
-            if let Err(error) = connection.starttls(any, &hello).await {
+            if let Err(error) = connection.starttls(unchecked()?, &hello).await {
                 tracing::warn!(why = reason(&error, &[]), "STARTTLS has failed, so mail is sent unencrypted");
                 connection = open(None).await?;
             }
         }
-        Encryption::None | Encryption::FromTheStart => {}
+        Encryption::None => {}
     }
     if !connection.is_encrypted()
         && !is_this_machine(&format!("{}:{}", server.host.to_lowercase(), server.port))
@@ -152,6 +169,12 @@ async fn connect(server: &MailServer, name: &str) -> Result<AsyncSmtpConnection,
         connection.auth(DEFAULT_MECHANISMS, &login).await?;
     }
     Ok(connection)
+}
+
+/// Judges a mail server's certificate as that of a webhook is judged. Nothing but a greeting has been sent before.
+async fn check_certificate(host: &str, chain: Vec<Vec<u8>>) -> io::Result<()> {
+    let trusted = spawn_blocking(rustls_native_certs::load_native_certs).await?;
+    Web::trusting(trusted.certs).check(host, chain)
 }
 
 fn reason(error: &Error, secrets: &[&str]) -> String {

@@ -7,8 +7,9 @@
 use std::num::NonZeroU32;
 
 use data_encoding::HEXLOWER;
+use loop_hub_gateway::write::{SessionKind, Write};
 use loop_proto::ids::RequestId;
-use ring::{hmac, pbkdf2};
+use ring::{digest, hmac, pbkdf2};
 
 const ITERATIONS: NonZeroU32 = NonZeroU32::new(1024).unwrap();
 /// Leading zero bits of a solution.
@@ -16,6 +17,23 @@ const BITS: u32 = 10;
 const SOLUTIONS: usize = 4;
 /// Short, so that solutions cannot be saved up.
 const VALID_S: u64 = 60;
+
+/// Returns what a challenge is bound to, which must be the same when the write is sent again.
+///
+/// That is usually its request id. A program's post without an idempotency key gets a new one each time, so its content counts instead.
+pub fn subject(write: &Write) -> RequestId {
+    let is_keyless = write.is_strict && write.msg_id.as_deref() == Some("");
+    let Some(post) = write.post().filter(|_| is_keyless) else { return write.request_id };
+    let client = &write.client;
+    let sender = if client.session_kind == SessionKind::Unnamed {
+        client.address.to_string()
+    } else {
+        client.session_id.clone()
+    };
+    let content = format!("{:?}", (sender, write.forum.key.0, &post.name, &post.text, post.recipient));
+    let hash = digest::digest(&digest::SHA256, content.as_bytes());
+    RequestId(std::array::from_fn(|at| hash.as_ref()[at]))
+}
 
 /// A challenge for one request, as clients get it.
 pub fn issue(secret: &[u8], request: RequestId, now_s: u64) -> String {

@@ -229,7 +229,7 @@ impl<'a> Screening<'a> {
             name,
             sessionless: write.client.session_kind == SessionKind::Unnamed,
             has_proof: proof.is_some_and(|(site, proof)| {
-                challenge::verify(&site.secret, write.request_id, self.now.seconds(), proof)
+                challenge::verify(&site.secret, challenge::subject(write), self.now.seconds(), proof)
             }),
             to_staff: self.site.is_some() && self.is_visitor(session_id) && (to_all_staff || is_staff),
             recipient,
@@ -318,9 +318,11 @@ impl<'a> Screening<'a> {
         }
         pressure.turn_away(self.scope);
         match self.site.filter(|_| write.client.proof.is_some()) {
-            Some(site) => {
-                Err(Denial::Pressure(challenge::issue(&site.secret, write.request_id, self.now.seconds())))
-            }
+            Some(site) => Err(Denial::Pressure(challenge::issue(
+                &site.secret,
+                challenge::subject(write),
+                self.now.seconds(),
+            ))),
             None => Ok(policy::hold(act, audience, "flood")),
         }
     }

@@ -122,6 +122,11 @@ impl<'a> Context<'a> {
         self.calls.log.new_request().0
     }
 
+    /// Returns a version for a site's record. It is never 0, which stands for any version.
+    pub fn new_version(&self) -> u64 {
+        u128::from_be_bytes(self.random()) as u64 | 1
+    }
+
     /// The secret of a token that hubs do not store. A repeat of the request gets the same.
     pub fn token_secret(&self) -> [u8; 16] {
         match &self.claim {
@@ -186,6 +191,18 @@ impl<'a> Context<'a> {
         store: impl IntoIterator<Item = Entry>,
         remove: Vec<v1::SiteEntry>,
     ) -> Result<(), SiteError> {
+        self.change_with_extras(scope, expected_version, store, remove, None).await
+    }
+
+    /// Does the same, and replaces the extras of the site whose record is stored.
+    pub async fn change_with_extras(
+        &self,
+        scope: Scope,
+        expected_version: u64,
+        store: impl IntoIterator<Item = Entry>,
+        remove: Vec<v1::SiteEntry>,
+        mut extras: Option<v1::SiteExtras>,
+    ) -> Result<(), SiteError> {
         let store: Vec<_> = store.into_iter().collect();
         // A new site's id is not that of its request.
         let is_of_site = store.iter().any(|entry| entry.key.kind == Kind::Site);
@@ -210,11 +227,14 @@ impl<'a> Context<'a> {
 
         for change in changes {
             let within = self.deadline.saturating_duration_since(Instant::now());
-            self.calls
-                .log
-                .propose(Body::ChangeSites(change), within)
-                .await
-                .map_err(|error| not_changed(&error))?;
+            let body = match extras.take() {
+                None => Body::ChangeSites(change),
+                extras => {
+                    let both = v1::ChangeSiteWithExtras { change: Some(change), extras };
+                    v1::extension::Command::ChangeSiteWithExtras(both).into_body()
+                }
+            };
+            self.calls.log.propose(body, within).await.map_err(|error| not_changed(&error))?;
         }
         if let Some((claim, _)) = receipt {
             *claim.unstored.lock() = None;

@@ -25,7 +25,7 @@ pub(super) async fn list(cx: &Context<'_>, asked: v1::ListPage) -> Reply {
         asked,
     );
 
-    let mut names = moderation::names_in_sessions(cx, &users).await;
+    let mut names = moderation::names_in_sessions(cx, &users);
     let member = |user_id| v1::MemberInfo {
         user_id,
         name: names.remove(&user_id).unwrap_or_default(),

@@ -13,6 +13,7 @@ mod ownership;
 mod personal_data;
 mod push;
 mod receipts;
+mod resumed_search;
 mod retention;
 mod search;
 mod service;
@@ -25,6 +26,7 @@ mod takedown;
 mod token;
 mod visitors;
 mod webhooks;
+mod welcome;
 
 pub(crate) use context::NO_SITE;
 pub use service::Sites;

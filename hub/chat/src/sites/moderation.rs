@@ -145,12 +145,12 @@ pub(super) fn show_user(cx: &Context<'_>, user: u32) -> Reply {
 }
 
 /// A member who only reads has a name nowhere else.
-pub(super) async fn names_in_sessions(cx: &Context<'_>, users: &[u32]) -> BTreeMap<u32, String> {
-    let names = sweep::sessions(&cx.calls.log, |state, portion| {
-        let listed = state.live_sessions(portion).filter(|session| users.contains(&session.user_id));
-        listed.map(|session| (session.user_id, session.name.clone())).collect()
-    });
-    names.await.into_iter().collect()
+pub(super) fn names_in_sessions(cx: &Context<'_>, users: &[u32]) -> BTreeMap<u32, String> {
+    cx.read(|state| {
+        let sessions = users.iter().flat_map(|user| state.sessions_of_user(*user));
+        let live = sessions.filter(|session| state.session(&session.id).is_some());
+        live.map(|session| (session.user_id, session.name.clone())).collect()
+    })
 }
 
 /// Whether a ban without an end keeps a user out of a site for members.
@@ -167,7 +167,7 @@ pub(super) async fn ban(cx: &Context<'_>, asked: v1::BanUser) -> Reply {
     let scope = cx.require(SiteRole::Moderator)?;
     let mut person = cx.read(|state| Person::find(cx, state, scope, asked.user_id))?;
     if person.name.is_empty() && cx.read(|state| state.sites().of_identity(person.user)) == Some(scope) {
-        person.name = names_in_sessions(cx, &[person.user]).await.remove(&person.user).unwrap_or_default();
+        person.name = names_in_sessions(cx, &[person.user]).remove(&person.user).unwrap_or_default();
     }
     if (asked.mute || asked.seconds > 0) && is_removed_member(cx, scope, person.user) {
         return Err(SiteError::Forbidden(

@@ -18,20 +18,12 @@ use loop_raft_store::machine::{
 
 use super::{
     context::{Context, Reply},
-    ownership, settings, visitors,
+    ownership, visitors,
 };
 use crate::{calls::not_changed, inbox_items::item_key, outbox};
 
 /// How long an address is kept that nobody confirms.
 const UNCONFIRMED_S: u64 = 7 * 86_400;
-
-pub(super) async fn set_support(cx: &Context<'_>, asked: v1::SupportSettings) -> Reply {
-    let edit = |site: &mut v1::SiteRecord| {
-        let new = site.support.insert(settings::normalize_support(asked)?);
-        Ok(format!("mail: {}; mail_delay_s: {}", new.mail, new.mail_delay_s))
-    };
-    ownership::update(cx, (SiteRole::Owner, "set_support"), edit).await
-}
 
 pub(super) async fn set_topics(cx: &Context<'_>, topics: v1::Topics) -> Reply {
     let (site, _) = cx.require_site(SiteRole::Moderator)?;

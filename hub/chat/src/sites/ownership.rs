@@ -16,7 +16,8 @@ use loop_raft_store::machine::{
 use super::{
     confinement,
     context::{Context, NO_SITE, Reply, page},
-    conversations, inbox, retention, settings,
+    conversations, inbox, retention,
+    settings::{self, Stored, checks},
 };
 use crate::{
     calls::not_changed,
@@ -73,16 +74,9 @@ fn new_key(cx: &Context<'_>) -> String {
     HEXLOWER.encode(&[cx.random(), cx.random()].concat())
 }
 
-pub(super) fn new_version(cx: &Context<'_>) -> u64 {
-    u128::from_be_bytes(cx.random()) as u64 | 1
-}
-
 pub(super) async fn create(cx: &Context<'_>, asked: v1::CreateSite) -> Reply {
-    let settings = settings::normalize(v1::SiteSettings {
-        name: asked.name,
-        origins: asked.origins,
-        ..Default::default()
-    });
+    let rules = v1::SiteSettings { name: asked.name, origins: asked.origins, ..Default::default() };
+    let settings = Stored { rules, ..Default::default() }.checked().map(|stored| stored.rules);
     let (owner, role) = match cx.role {
         // The dashboard creates a missing account, so it must hear of invalid settings first.
         SiteRole::Operator if let Err(invalid) = settings => return Err(invalid),
@@ -92,13 +86,12 @@ pub(super) async fn create(cx: &Context<'_>, asked: v1::CreateSite) -> Reply {
         }
         _ => (cx.read(|state| creator(state, cx.session_id()))?, SiteRole::Owner),
     };
-    let settings = settings?;
+    let mut settings = settings?;
     // Where the twins would be too many, the typed ones stay alone.
-    let with_www =
-        v1::SiteSettings { origins: origins::with_www(settings.origins.clone()), ..settings.clone() };
-    let settings = settings::normalize(with_www).unwrap_or(settings);
+    settings.origins =
+        checks::origins(origins::with_www(settings.origins.clone())).unwrap_or(settings.origins);
     let site = v1::SiteRecord {
-        version: new_version(cx),
+        version: cx.new_version(),
         owner,
         moderators: Vec::new(),
         settings: Some(settings),
@@ -116,8 +109,24 @@ pub(super) async fn create(cx: &Context<'_>, asked: v1::CreateSite) -> Reply {
     let record =
         record.or_else(|| cx.read(|state| confinement::record(state, confined)).ok().filter(|_| asked.desk));
     let values = [Value::Site(Box::new(site))].into_iter().chain(record.map(Value::Confinement));
-    cx.change(scope, 0, values.map(|value| Entry::of(scope, value)), Vec::new()).await?;
+    let entries = values.map(|value| Entry::of(scope, value));
+    cx.change_with_extras(scope, 0, entries, Vec::new(), first_extras(cx, owner)).await?;
     shown(cx, scope, role)
+}
+
+/// Returns the extras of a new site, unless the group cannot store any yet.
+fn first_extras(cx: &Context<'_>, owner: u32) -> Option<v1::SiteExtras> {
+    // Whoever has signed up at a hub with a mail server has got the link already.
+    let may_lack_link = cx.role == SiteRole::Operator || !cx.calls.sends_mail;
+    cx.read(|state| {
+        let is_unconfirmed = state.accounts().of_user(owner).is_some_and(|account| !account.is_confirmed);
+        let is_first_site = state.sites_owned_by(owner).next().is_none();
+        (state.level() >= level::SITE_EXTRAS).then(|| v1::SiteExtras {
+            theme: "page".to_owned(),
+            awaits_welcome: may_lack_link && is_unconfirmed && is_first_site,
+            ..Default::default()
+        })
+    })
 }
 
 pub(super) fn list(cx: &Context<'_>, asked: v1::ListPage) -> Reply {
@@ -252,7 +261,7 @@ pub(super) async fn update(
     let mut site = before.clone();
     let detail = edit(&mut site)?;
     if site != before {
-        site.version = new_version(cx);
+        site.version = cx.new_version();
         let store = [Entry::of(scope, Value::Site(Box::new(site)))]
             .into_iter()
             .chain(cx.event(scope, action, detail));
@@ -261,44 +270,22 @@ pub(super) async fn update(
     shown(cx, scope, cx.role)
 }
 
-pub(super) async fn configure(cx: &Context<'_>, typed: v1::SiteSettings) -> Reply {
-    let edit = |site: &mut v1::SiteRecord| {
-        let new = settings::normalize(typed)?;
-        Ok(settings::changes(&site.settings.replace(new.clone()).unwrap_or_default(), &new))
-    };
-    update(cx, (SiteRole::Owner, "configure"), edit).await
-}
-
-/// What somebody else changes in the same moment stays: this change is then made again, on top of theirs.
-pub(super) async fn change_settings(cx: &Context<'_>, change: &v1::SettingsChange) -> Reply {
-    loop {
-        let version = cx.require_site(SiteRole::Owner)?.1.version;
-        let reply = update(cx, (SiteRole::Owner, "configure"), |site| settings::apply(change, site)).await;
-        if !matches!(reply, Err(SiteError::Conflict(_))) {
-            return reply;
-        }
-        // The deadline ends this.
-        cx.catch_up().await?;
-        if cx.require_site(SiteRole::Owner)?.1.version == version {
-            return reply;
-        }
-    }
-}
-
-pub(super) async fn set_slow_mode(cx: &Context<'_>, seconds: u32) -> Reply {
-    let edit = |site: &mut v1::SiteRecord| {
-        let before = site.settings.take().unwrap_or_default();
-        let new = settings::normalize(v1::SiteSettings { slow_mode_s: seconds, ..before.clone() })?;
-        Ok(settings::changes(&before, site.settings.insert(new)))
-    };
-    update(cx, (SiteRole::Moderator, "set_slow_mode"), edit).await
+/// Serves the released actions that change settings, which answer with the site.
+pub(super) async fn change_settings(
+    cx: &Context<'_>,
+    who: (SiteRole, &str),
+    apply: impl Fn(&mut Stored),
+) -> Reply {
+    settings::edit(cx, who, apply).await?;
+    show(cx)
 }
 
 pub(super) fn try_text(cx: &Context<'_>, asked: v1::TryText) -> Reply {
     let (_, site) = cx.require_site(SiteRole::Owner)?;
     // A name is not needed for this.
     let named = asked.settings.map(|typed| v1::SiteSettings { name: "-".to_owned(), ..typed });
-    let settings = named.map(settings::normalize).transpose()?.or(site.settings).unwrap_or_default();
+    let typed = named.map(|rules| Stored { rules, ..Default::default() }.checked()).transpose()?;
+    let settings = typed.map(|typed| typed.rules).or(site.settings).unwrap_or_default();
     Post::new("", &asked.text).check().map_err(|error| SiteError::Invalid(error.to_string()))?;
     let found = filters::find(&settings, &[&asked.text]);
     let verdict =
@@ -457,7 +444,7 @@ pub(super) async fn set_policy(cx: &Context<'_>, policy: v1::SitePolicy) -> Repl
         return Err(SiteError::Invalid(format!("creators is one of {}", CREATORS.join(", "))));
     }
     let closes_realtime = cx.read(|state| closes_realtime(&self::policy(state), &policy, state.level()));
-    let privacy_url = settings::privacy_url(&policy.privacy_url)?;
+    let privacy_url = checks::privacy_url(policy.privacy_url.clone()).map_err(SiteError::Invalid)?;
     let policy = v1::SitePolicy { privacy_url, closes_realtime, ..policy };
     cx.change(Scope::GROUP, 0, [Entry::of(Scope::GROUP, Value::Policy(policy.clone()))], Vec::new()).await?;
     Ok(v1::SiteReply { policy: Some(policy), ..Default::default() })

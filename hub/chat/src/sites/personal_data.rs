@@ -62,7 +62,7 @@ async fn profile(cx: &Context<'_>, user_id: u32) -> v1::PersonalData {
                 );
             }),
             PersonalData::Sessions => {
-                let keys = sweep::sessions_of(&cx.calls.log, user_id).await;
+                let keys = sweep::sessions_of(&cx.calls.log, user_id);
                 cx.read(|state| {
                     let sessions = keys.iter().filter_map(|key| state.session(key));
                     data.sites.extend(sessions.map(|session| of_no_site("session", session.name.clone())));

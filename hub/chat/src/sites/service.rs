@@ -3,8 +3,10 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
+use loop_hub_consensus::log::AgreedLog;
 use loop_hub_consensus::raft::HubRaftNode;
-use loop_hub_gateway::{CallError, SiteCall, SiteError};
+use loop_hub_fleet::content::Content;
+use loop_hub_gateway::{CallError, SiteCall, SiteError, SiteVisitor};
 use loop_proto::{
     bots::BotToken,
     ids::ForumKey,
@@ -12,7 +14,10 @@ use loop_proto::{
     sites::Scope,
     v1::{self, site_request::Action},
 };
-use loop_raft_store::machine::{HubState, level};
+use loop_raft_store::machine::{
+    HubState, level,
+    sites::SiteRole::{Moderator, Owner},
+};
 use tokio::time::Instant;
 
 use super::{
@@ -20,7 +25,7 @@ use super::{
     context::{Context, Reply},
     conversations, export, inbox, members, moderation, notifications, ownership, personal_data, push,
     receipts::Once,
-    retention, search, sign_on, staff, takedown, visitors, webhooks,
+    resumed_search, retention, search, settings, sign_on, staff, takedown, visitors, webhooks, welcome,
 };
 use crate::{
     access::{Resumed, Way, own_forum, pass_of},
@@ -68,7 +73,9 @@ impl Sites {
             }
             // At a desk, the routing may change the request's forum between two attempts.
             let keyed = key.map(|key| (key, call.request.clone()));
-            let resumed = self.0.log.read(|state| route(state, &mut call, &action))?;
+            let is_only_resumed = matches!(action, Action::ExportData(_) | Action::EraseSelf(_))
+                && has_only_resumed_sessions(&self.0.log, &call).await;
+            let resumed = self.0.log.read(|state| route(state, &mut call, &action, is_only_resumed))?;
             let mut cx = Context::new(&self.0, &call, deadline);
             if let Some(once) = keyed.and_then(|(key, request)| Once::of(&cx, key, &request)) {
                 if let Some(reply) = once.repeat(&mut cx).await {
@@ -84,6 +91,31 @@ impl Sites {
             }
             Ok(reply)
         })
+    }
+
+    /// Changes the settings that `change` has in the site that `call` names, and returns all of them. `content` fetches a new logo.
+    #[doc(hidden)]
+    pub fn settings<'a>(
+        &'a self,
+        call: SiteCall,
+        change: v1::Settings,
+        content: &'a Content,
+        deadline: Instant,
+    ) -> BoxFuture<'a, Result<v1::Settings, SiteError>> {
+        Box::pin(async move {
+            self.0.log.fresh(deadline).await.map_err(CallError::from)?;
+            settings::update(&Context::new(&self.0, &call, deadline), content, change).await
+        })
+    }
+
+    /// Returns the look of the chat of a forum with this name, or `None` if it has the built-in one.
+    #[doc(hidden)]
+    pub fn appearance(&self, name: &[u8], with_logo: bool) -> Option<v1::Appearance> {
+        let extras = self.0.log.read(|state| {
+            let scope = screening::scope_of(state, ForumKey::of_name(name), Some(name))?;
+            state.sites().extras().get(scope).cloned()
+        })?;
+        Some(settings::appearance(&extras, self.0.log.now().seconds(), with_logo))
     }
 
     /// The right of the bot with this token, whose session exists from then on; `None`: the token is unknown, or revoked.
@@ -109,9 +141,11 @@ impl Sites {
         self.0.log.read(origins).unwrap_or_default()
     }
 
-    /// While this hub leads, finishes the deletions that others have begun, and deletes what has expired.
+    /// While this hub leads, finishes the deletions that others have begun, deletes what has expired, and mails new owners.
     pub fn run_duties(self, raft: HubRaftNode) -> BoxFuture<'static, ()> {
-        Box::pin(async move { duties::run(&self.0, &raft).await })
+        Box::pin(async move {
+            tokio::join!(duties::run(&self.0, &raft), welcome::run(&self.0, &raft));
+        })
     }
 }
 
@@ -127,8 +161,23 @@ fn add_for_browser(cx: &Context<'_>, status: &mut v1::ForumStatus, resumed: Opti
     }
 }
 
+/// Whether the caller's browser has no session of its own, but goes on as a guest in some site.
+async fn has_only_resumed_sessions(log: &AgreedLog, call: &SiteCall) -> bool {
+    let Some(SiteVisitor { session_id, .. }) = &call.visitor else { return false };
+    if log.read(|state| state.session(session_id).is_some()) {
+        return false;
+    }
+    let found = resumed_search::in_all_sites(log, session_id).await;
+    log.read(|state| found.iter().any(|(site, _)| Resumed::of(state, *site, session_id).is_some()))
+}
+
 /// Changes a visitor's session and forum as [`Calls::route`] does. Returns the way in which the session is a resumed one.
-fn route(state: &HubState, call: &mut SiteCall, action: &Action) -> Result<Option<Way>, SiteError> {
+fn route(
+    state: &HubState,
+    call: &mut SiteCall,
+    action: &Action,
+    is_only_resumed: bool,
+) -> Result<Option<Way>, SiteError> {
     let Some(visitor) = call.visitor.as_mut() else { return Ok(None) };
     let named = Scope::of_prefix(call.request.forum.as_bytes());
     let site = match call.request.site.as_str() {
@@ -138,13 +187,9 @@ fn route(state: &HubState, call: &mut SiteCall, action: &Action) -> Result<Optio
         }
     };
     let resumed_in = |site| Resumed::of(state, site, &visitor.session_id);
-    let is_only_resumed = || {
-        state.session(&visitor.session_id).is_none()
-            && state.sites().all().any(|site| resumed_in(site).is_some())
-    };
     let resumed = match (site.and_then(resumed_in), action) {
         // These cover all sites. Served for the browser's own session, they would seem done.
-        (resumed, Action::ExportData(_) | Action::EraseSelf(_)) if resumed.is_some() || is_only_resumed() => {
+        (resumed, Action::ExportData(_) | Action::EraseSelf(_)) if resumed.is_some() || is_only_resumed => {
             return Err(SiteError::Forbidden(
                 "use the device on which you first wrote, or ask the site's team",
             ));
@@ -222,8 +267,13 @@ async fn dispatch(cx: &Context<'_>, action: Action) -> Reply {
         Action::Approve(item) => inbox::approve(cx, &item.id).await,
         Action::Dismiss(item) => inbox::dismiss(cx, &item.id).await,
         Action::DismissHeld(_) => inbox::dismiss_held(cx).await,
-        Action::Configure(settings) => ownership::configure(cx, settings).await,
-        Action::ChangeSettings(change) => ownership::change_settings(cx, &change).await,
+        Action::Configure(rules) => {
+            ownership::change_settings(cx, (Owner, "configure"), |stored| stored.rules = rules.clone()).await
+        }
+        Action::ChangeSettings(change) => {
+            let change = settings::of_released(&change);
+            ownership::change_settings(cx, (Owner, "configure"), |stored| stored.merge(change.clone())).await
+        }
         Action::AddModerator(account) => staff::add_moderator(cx, &account.email).await,
         Action::RemoveModerator(asked) => staff::remove_moderator(cx, asked.user_id).await,
         Action::AddForum(_) => ownership::add_forum(cx).await,
@@ -243,7 +293,10 @@ async fn dispatch(cx: &Context<'_>, action: Action) -> Reply {
         Action::SetRetention(asked) => retention::set(cx, asked).await,
         Action::ExportData(from) => personal_data::export(cx, from).await,
         Action::EraseSelf(asked) => personal_data::erase(cx, asked).await,
-        Action::SetSlowMode(asked) => ownership::set_slow_mode(cx, asked.seconds).await,
+        Action::SetSlowMode(asked) => {
+            let who = (Moderator, "set_slow_mode");
+            ownership::change_settings(cx, who, |stored| stored.rules.slow_mode_s = asked.seconds).await
+        }
         Action::CreateBot(asked) => bots::create(cx, asked).await,
         Action::RevokeBot(asked) => bots::revoke(cx, asked.user_id).await,
         Action::ShowUser(asked) => moderation::show_user(cx, asked.user_id),
@@ -271,7 +324,10 @@ async fn dispatch_support(cx: &Context<'_>, action: Action) -> Reply {
         Action::ShowConversation(asked) => conversations::show(cx, asked).await,
         Action::ResolveConversation(asked) => conversations::resolve(cx, asked).await,
         Action::SetTopics(topics) => notifications::set_topics(cx, topics).await,
-        Action::SetSupport(asked) => notifications::set_support(cx, asked).await,
+        Action::SetSupport(asked) => {
+            ownership::change_settings(cx, (Owner, "set_support"), |stored| stored.support = asked.clone())
+                .await
+        }
         Action::MarkRead(asked) => notifications::mark_read(cx, asked).await,
         Action::LeaveAddress(asked) => notifications::leave_address(cx, asked).await,
         Action::CreateWebhook(asked) => webhooks::create(cx, asked).await,

@@ -47,6 +47,15 @@ pub(super) async fn sign_in(cx: &Context<'_>, asked: &v1::SignIn) -> Reply {
 
     let is_new = cx.read(|state| state.session(&visitor.next_session_id).is_some());
     let session = if is_new { &visitor.next_session_id } else { &visitor.session_id };
+    // If the key was retired meanwhile, that may have come too early to end this session.
+    if cx.read(|state| {
+        state.sites().site(scope).is_some_and(|now| site.keys.iter().any(|key| !now.keys.contains(key)))
+    }) {
+        succession::log_out(&cx.calls.log, session).await?;
+        return Err(SiteError::Unauthenticated(
+            "the site's keys have just changed: sign in again".to_owned(),
+        ));
+    }
     if let Some(user) = cx.read(|state| state.user_of(session).filter(|_| state.level() >= level::HEIRS)) {
         keep_claims(cx, (key, user), &identity, &asked.language).await?;
         take_along(cx, scope, session).await?;

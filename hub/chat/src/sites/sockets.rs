@@ -16,6 +16,7 @@ use loop_raft_store::machine::{
     sites::{Key, Kind, Sites as SiteTable, Value},
 };
 use loop_realtime::{ChangedSites, Refusal, SiteRules};
+use sha2::{Digest, Sha256};
 
 use super::{service::Sites, token};
 use crate::{
@@ -118,6 +119,15 @@ impl SiteRules for Rules {
         self.check(|state, now| {
             check_access(state, site, user, now)?;
             check_origin(state, site, origin)
+        })
+    }
+
+    fn key_stamp(&self, site: Scope) -> u64 {
+        self.sites.0.log.read(|state| {
+            let oldest_key = state.sites().site(site).and_then(|record| record.keys.last());
+            let hash = Sha256::new().chain_update(oldest_key.map_or("", String::as_str));
+            let hash = hash.chain_update(state.secrets().rotations.to_be_bytes()).finalize();
+            u64::from_be_bytes(*hash.first_chunk().expect("SHA-256 has 32 bytes"))
         })
     }
 

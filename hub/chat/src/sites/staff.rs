@@ -11,7 +11,7 @@ use sha2::{Digest, Sha256};
 
 use super::{
     context::{Context, Reply},
-    ownership::{account_of, log_in_first, new_version, shown, update},
+    ownership::{account_of, log_in_first, shown, update},
 };
 use crate::{
     calls::not_changed,
@@ -143,7 +143,7 @@ pub(super) async fn accept(cx: &Context<'_>, token: &str) -> Reply {
     // An owner who tries their own link does not use it up.
     if cx.role == SiteRole::Visitor {
         let invitation = cx.read(|state| find(state, scope, id_of(token), cx.now.seconds()))?;
-        let mut site = v1::SiteRecord { version: new_version(cx), ..before.clone() };
+        let mut site = v1::SiteRecord { version: cx.new_version(), ..before.clone() };
         appoint(&mut site, user)?;
         let store = [Entry::of(scope, Value::Site(Box::new(site)))].into_iter().chain(cx.event(
             scope,

@@ -3,6 +3,8 @@
 //! The conversation keeps its id and its forum, and its messages their author. The forum's entry names the heir, who from then on is the
 //! only visitor who enters it.
 
+use std::collections::BTreeSet;
+
 use loop_hub_consensus::log::AgreedLog;
 use loop_hub_gateway::CallError;
 use loop_proto::{
@@ -18,6 +20,7 @@ use loop_raft_store::machine::{
 };
 use tokio::time::Instant;
 
+use super::resumed_search;
 use crate::{
     access::{Resumed, Way, can_resume},
     calls::not_agreed,
@@ -56,8 +59,14 @@ pub(super) fn guests_at(state: &HubState, site: Scope, session_id: &str) -> impl
 }
 
 /// The same at all desks.
-pub(crate) fn guests_of(state: &HubState, session_id: &str) -> Vec<Guest> {
-    state.sites().desks().flat_map(|desk| guests_at(state, desk, session_id)).collect()
+pub(crate) async fn guests_of(log: &AgreedLog, session_id: &str) -> Vec<Guest> {
+    let resumed = resumed_search::at_desks(log, session_id).await;
+    log.read(|state| {
+        let own =
+            state.session(session_id).into_iter().flat_map(|session| state.sites().desks_of(session.user_id));
+        let desks: BTreeSet<Scope> = own.chain(resumed.into_iter().map(|(desk, _)| desk)).collect();
+        desks.into_iter().flat_map(|desk| guests_at(state, desk, session_id)).collect()
+    })
 }
 
 /// Hands these guests' conversations to the account of an address, if there is one.
@@ -91,7 +100,7 @@ pub(crate) async fn hand_over(
 
     // The browser in which the guest began must not go on as them, or a deletion of either would reach the other's messages.
     if guest.way.is_some() && log.read(|state| is_absorbed(state, guest.user, heir.user)) {
-        let ended = sweep::log_out(log, sweep::sessions_of(log, guest.user).await).await;
+        let ended = sweep::log_out(log, sweep::sessions_of(log, guest.user)).await;
         ended.map_err(|error| not_agreed(&error, |_| CallError::Overloaded))?;
     }
     Ok(true)
@@ -99,7 +108,8 @@ pub(crate) async fn hand_over(
 
 /// Ends a browser's session, after those that it has resumed.
 pub(crate) async fn log_out(log: &AgreedLog, session_id: &str) -> Result<(), CallError> {
-    let mut sessions = log.read(|state| Resumed::keys(state, session_id));
+    let resumed = resumed_search::in_all_sites(log, session_id).await;
+    let mut sessions: Vec<String> = resumed.into_iter().map(|(_, key)| key).collect();
     sessions.push(session_id.to_owned());
     sweep::log_out(log, sessions).await.map_err(|error| not_agreed(&error, |_| CallError::Overloaded))
 }

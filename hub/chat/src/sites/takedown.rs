@@ -203,6 +203,7 @@ pub(super) async fn erase_image(cx: &Context<'_>, asked: v1::EraseImage) -> Repl
         }
     }
     if !asked.dry_run {
+        super::settings::logo::erase(cx, &hashes).await?;
         users::erase_images(cx.calls, &names, true).await.map_err(|error| not_changed(&error))?;
         let detail = format!("an image of user {}; uploads of it: {}", name.user, names.len());
         cx.change(Scope::GROUP, 0, [event(cx, "erase_image", detail)], Vec::new()).await?;
@@ -240,7 +241,7 @@ pub(super) async fn erase_user(cx: &Context<'_>, asked: v1::EraseUser) -> Reply 
         Ok::<_, SiteError>(v1::ErasureReport { user_id, account, images, ..Default::default() })
     })?;
     let user = erased.user_id;
-    erased.sessions = sweep::sessions_of(&cx.calls.log, user).await.len() as u32;
+    erased.sessions = sweep::sessions_of(&cx.calls.log, user).len() as u32;
     let counted =
         timeout_at(Instant::now() + COUNTED_WITHIN, users::count_messages(cx.calls, &mut erased)).await;
     erased.at_least = counted != Ok(true);

@@ -20,6 +20,7 @@ use super::{
     context::{Context, NO_MESSAGE, Reply},
     inbox,
     ownership::staff,
+    settings::hours,
 };
 use crate::{
     access::Grant, calls::Calls, describe::staff_name, screening::address_hash, watchers::key_of_site,
@@ -141,11 +142,13 @@ fn desk_status(
             at_s: conversation.at_s,
         })
     };
+    let is_closed =
+        sites.extras().get(scope).and_then(|extras| hours::opens_at(extras, cx.now.seconds())).is_some();
     v1::DeskStatus {
         forum: cx.call.request.forum.clone(),
         greeting,
         away_notice,
-        away: cx.calls.company.total(key_of_site(scope)) == 0,
+        away: is_closed || cx.calls.company.total(key_of_site(scope)) == 0,
         guest_id: sites.forum(scope, key).filter(|own| Some(own.heir) == user).map_or(0, |own| own.visitor),
         others: user
             .into_iter()

@@ -4,11 +4,13 @@
 //! each picture has a process of its own: what goes wrong there ends there, and so does the memory it took.
 
 use std::{
+    fs,
     io::{self, Read, Write},
     path::Path,
     process::{ExitCode, ExitStatus, Stdio},
 };
 
+use loop_net::settings::process_variable;
 use loop_proto::uploads::UPLOAD_BYTES_MAX;
 use rustix::process::{Resource, Rlimit, setrlimit};
 use tokio::{
@@ -23,8 +25,10 @@ pub const ARGUMENT: &str = "prepare-picture";
 
 /// Seconds of a processor's time that one picture may take. By the clock it may be any time: that depends on what else the machine does.
 const PROCESSOR_SECONDS_MAX: u64 = 20;
-/// Bytes of memory that one may take, whatever a decoder makes of it. The largest that are allowed take 400 MiB.
-const MEMORY_BYTES_MAX: u64 = 1 << 30;
+/// This variable tells the program how many bytes of memory it may take, whatever a decoder makes of the picture.
+const MEMORY_VARIABLE: &str = "LOOP_PICTURE_MEMORY";
+/// It may take this much if it is not told. That is enough for an ordinary photo of 40 megapixels.
+const MEMORY_BYTES_USUAL: u64 = 256 << 20;
 /// What it ends with says why there is nothing to show: the place in this list, counted from [`FIRST_REASON`].
 const REASONS: [Unusable; 4] =
     [Unusable::NoPicture, Unusable::TooLarge, Unusable::Damaged, Unusable::TooDetailed];
@@ -32,7 +36,16 @@ const FIRST_REASON: u8 = 10;
 
 /// The whole program: what was sent comes in; the length of the small JPEG, that one and the large one go out.
 pub fn main() -> ExitCode {
-    for (resource, most) in [(Resource::Cpu, PROCESSOR_SECONDS_MAX), (Resource::Data, MEMORY_BYTES_MAX)] {
+    let told = process_variable(MEMORY_VARIABLE.as_ref()).and_then(|bytes| bytes.to_str()?.parse().ok());
+    let memory_bytes = told.unwrap_or(MEMORY_BYTES_USUAL);
+    // If the machine runs out of memory all the same, the kernel ends this process, and not the hub.
+    let _unchanged = fs::write("/proc/self/oom_score_adj", "1000");
+    // A lack of memory aborts the process, also where a decoder panics over it. Any other panic means that the picture is damaged.
+    std::panic::set_hook(Box::new(|_| match io::Error::last_os_error().kind() {
+        io::ErrorKind::OutOfMemory => std::process::abort(),
+        _ => std::process::exit(1),
+    }));
+    for (resource, most) in [(Resource::Cpu, PROCESSOR_SECONDS_MAX), (Resource::Data, memory_bytes)] {
         // Fails only where the system allows less than that.
         let _unchanged = setrlimit(resource, Rlimit { current: Some(most), maximum: Some(most) });
     }
@@ -70,10 +83,14 @@ pub fn command(program: &Path) -> Command {
     command
 }
 
-/// Has `program` make both sizes of a picture. Whatever it falls over is damaged. Fails if it cannot be started. It ends when nobody waits
+/// Has `program` make both sizes of a picture. Fails if it cannot be started. It ends when nobody waits
 /// for it any more.
-pub(super) async fn prepare(program: &Path, sent: &[u8]) -> io::Result<Result<Picture, Unusable>> {
-    let mut child = command(program).spawn()?;
+pub(super) async fn prepare(
+    program: &Path,
+    sent: &[u8],
+    memory_bytes: u64,
+) -> io::Result<Result<Picture, Unusable>> {
+    let mut child = command(program).env(MEMORY_VARIABLE, memory_bytes.to_string()).spawn()?;
     let worked = async {
         let (mut input, output) = (child.stdin.take()?, child.stdout.take()?);
         // It may end before it has read all. How it ends says more about that.
@@ -87,6 +104,10 @@ pub(super) async fn prepare(program: &Path, sent: &[u8]) -> io::Result<Result<Pi
 }
 
 fn result(status: ExitStatus, made: &[u8]) -> Result<Picture, Unusable> {
+    // A signal has ended it, so it has reached its limit of memory or of time.
+    if status.code().is_none() {
+        return Err(Unusable::TooDemanding);
+    }
     if !status.success() {
         let code = status.code().and_then(|code| u8::try_from(code).ok());
         let place = code.and_then(|code| code.checked_sub(FIRST_REASON));

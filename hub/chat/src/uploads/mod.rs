@@ -4,12 +4,16 @@
 
 pub mod helper;
 mod picture;
+mod preparer;
 
 use std::{path::PathBuf, sync::Arc};
 
 use bytes::Bytes;
 use futures::join;
-use loop_hub_consensus::log::{AgreedLog, ProposeError};
+use loop_hub_consensus::{
+    environment::MemoryMeter,
+    log::{AgreedLog, ProposeError},
+};
 use loop_hub_fleet::content::{Content, Upload, hash_of};
 use loop_hub_gateway::{CallError, UploadError};
 use loop_net::io::Io;
@@ -21,16 +25,11 @@ use loop_proto::{
     v1,
 };
 use loop_raft_store::machine::{HubState, level, uploads::UploadLimit};
-use tokio::{
-    sync::Semaphore,
-    time::{Instant, timeout_at},
-};
+use tokio::time::{Instant, timeout_at};
 
 use self::picture::Picture;
+use self::preparer::Preparer;
 use crate::calls::not_agreed;
-
-/// How many pictures are made smaller at once: each takes a processor for some seconds, and a few hundred MiB if it is large.
-const PREPARED_AT_ONCE: usize = 2;
 
 /// Takes pictures.
 pub struct Uploads {
@@ -44,6 +43,14 @@ impl Uploads {
     /// `helper` is the program that makes pictures smaller; without one it is done here.
     pub fn new(log: AgreedLog, content: Arc<Content>, io: Io, helper: Option<PathBuf>) -> Self {
         Self { log, content, io, preparer: Preparer::new(helper) }
+    }
+
+    /// Lets pictures take only the memory that `meter` shows to be left.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn within(mut self, meter: Option<Arc<MemoryMeter>>) -> Self {
+        self.preparer.meter = meter;
+        self
     }
 
     /// Takes a picture for whoever has this session. Where it is served from now on, on every hub.
@@ -151,35 +158,6 @@ impl Uploads {
     }
 }
 
-/// Makes pictures smaller, a few at a time.
-struct Preparer {
-    helper: Option<PathBuf>,
-    turns: Semaphore,
-}
-
-impl Preparer {
-    fn new(helper: Option<PathBuf>) -> Self {
-        Self { helper, turns: Semaphore::new(PREPARED_AT_ONCE) }
-    }
-
-    /// Both sizes of what was sent. That a machine has too much else to do says nothing of the picture: it may be sent again.
-    async fn prepare(&self, sent: Bytes, deadline: Instant) -> Result<Picture, UploadError> {
-        timeout_at(deadline, self.in_turn(sent)).await.map_err(|_| CallError::Overloaded)?
-    }
-
-    async fn in_turn(&self, sent: Bytes) -> Result<Picture, UploadError> {
-        let Ok(_turn) = self.turns.acquire().await else { return Err(CallError::Overloaded.into()) };
-        let prepared = match &self.helper {
-            None => picture::prepare(&sent),
-            Some(program) => helper::prepare(program, &sent).await.map_err(|error| {
-                tracing::error!(%error, "the program that makes pictures smaller cannot be started");
-                CallError::Overloaded
-            })?,
-        };
-        prepared.map_err(|why| UploadError::refused(why.to_string()))
-    }
-}
-
 fn file(file: &Upload, holders: &[PeerId]) -> v1::UploadFile {
     v1::UploadFile {
         sha256: file.hash.to_bytes(),
@@ -216,22 +194,4 @@ fn not_stored(error: &ProposeError) -> UploadError {
         CallError::Full("no picture can be stored now")
     })
     .into()
-}
-
-#[cfg(test)]
-mod tests {
-    use std::{fs, os::unix::fs::PermissionsExt, time::Duration};
-
-    use super::*;
-
-    #[tokio::test(start_paused = true)]
-    async fn a_picture_that_a_busy_machine_does_not_get_done_is_not_called_damaged() {
-        let folder = tempfile::tempdir().unwrap();
-        let program = folder.path().join("busy");
-        fs::write(&program, "#!/bin/sh\nexec /bin/sleep 600\n").unwrap();
-        fs::set_permissions(&program, fs::Permissions::from_mode(0o700)).unwrap();
-        let deadline = Instant::now() + Duration::from_secs(60);
-        let told = Preparer::new(Some(program)).prepare(Bytes::from_static(b"JPEG"), deadline).await.err();
-        assert_eq!(told, Some(UploadError::Unserved(CallError::Overloaded)));
-    }
 }

@@ -57,6 +57,9 @@ pub enum Unusable {
     /// Its JPEGs are too long.
     #[error("There is too much to be seen in this picture: send a smaller part of it.")]
     TooDetailed,
+    /// The machine lacks the memory or the time for it.
+    #[error("This picture is too large for this server: send it with fewer pixels.")]
+    TooDemanding,
 }
 
 /// Makes both sizes of a picture.
@@ -65,8 +68,11 @@ pub fn prepare(sent: &[u8]) -> Result<Picture, Unusable> {
 }
 
 fn prepare_in(sizes: &Sizes, sent: &[u8]) -> Result<Picture, Unusable> {
-    let large = shrink(&decode(sent)?, sizes.large);
-    let small = encode(&shrink(&large, sizes.small), SMALL_QUALITY)?;
+    let (picture, orientation) = decode(sent)?;
+    // Turning a picture copies it, so it is made smaller first.
+    let mut large = shrink(picture, orientation, sizes.large);
+    large.apply_orientation(orientation);
+    let small = encode(&shrink(large.clone(), Orientation::NoTransforms, sizes.small), SMALL_QUALITY)?;
     for quality in LARGE_QUALITIES {
         let large = encode(&large, quality)?;
         if (small.len() + large.len()) as u64 <= sizes.bytes_max {
@@ -76,9 +82,9 @@ fn prepare_in(sizes: &Sizes, sent: &[u8]) -> Result<Picture, Unusable> {
     Err(Unusable::TooDetailed)
 }
 
-/// The picture as one sees it: upright, and on white where it is transparent. What it is follows from its first bytes, and how large
-/// it says it is, is known before any pixel is read.
-fn decode(sent: &[u8]) -> Result<DynamicImage, Unusable> {
+/// Returns the picture, on white where it is transparent, and how it must be turned. Its format follows from its first bytes, and its
+/// size is checked before any pixel is read.
+fn decode(sent: &[u8]) -> Result<(DynamicImage, Orientation), Unusable> {
     let reader = ImageReader::new(Cursor::new(sent)).with_guessed_format();
     let mut reader = reader.map_err(|_| Unusable::NoPicture)?;
     // Which decoders there are depends on what else is built.
@@ -97,9 +103,7 @@ fn decode(sent: &[u8]) -> Result<DynamicImage, Unusable> {
         return Err(Unusable::TooLarge);
     }
     let orientation = decoder.orientation().unwrap_or(Orientation::NoTransforms);
-    let mut picture = on_white(DynamicImage::from_decoder(decoder).map_err(unusable)?);
-    picture.apply_orientation(orientation);
-    Ok(picture)
+    Ok((on_white(DynamicImage::from_decoder(decoder).map_err(unusable)?), orientation))
 }
 
 fn unusable(error: ImageError) -> Unusable {
@@ -126,16 +130,16 @@ fn on_white(picture: DynamicImage) -> DynamicImage {
     DynamicImage::ImageRgba8(pixels)
 }
 
-/// The picture as wide as it may be, or as it is.
-fn shrink(picture: &DynamicImage, widths: Widths) -> DynamicImage {
-    let (width, height) = fitting((picture.width(), picture.height()), widths);
-    // A good filter takes a multiple of a large picture's memory: it is brought near its size by a quick one.
+/// Scales a picture down, so that it is at most as wide as it may be once it is turned.
+fn shrink(mut picture: DynamicImage, orientation: Orientation, widths: Widths) -> DynamicImage {
+    use Orientation::{Rotate90, Rotate90FlipH, Rotate270, Rotate270FlipH};
+    let is_sideways = matches!(orientation, Rotate90 | Rotate270 | Rotate90FlipH | Rotate270FlipH);
+    let turned = |(width, height)| if is_sideways { (height, width) } else { (width, height) };
+    let (width, height) = turned(fitting(turned((picture.width(), picture.height())), widths));
+
+    // A good filter takes a multiple of a large picture's memory, so a quick one brings it near its size.
     if picture.width() > 4 * width {
-        return picture.thumbnail_exact(2 * width, 2 * height).resize_exact(
-            width,
-            height,
-            FilterType::CatmullRom,
-        );
+        picture = picture.thumbnail_exact(2 * width, 2 * height);
     }
     picture.resize_exact(width, height, FilterType::CatmullRom)
 }

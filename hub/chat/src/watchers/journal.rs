@@ -242,6 +242,17 @@ impl Journal {
         Some((runs.map(event_of).collect(), self.through.max(after)))
     }
 
+    /// Like [`Self::since`], with who types, if that is the same for all readers and was worked out already.
+    pub fn for_everybody_since(&self, after: u64) -> Option<(Vec<Arc<SharedEvent>>, Arc<SharedEvent>)> {
+        let typing = self.typing.clone().filter(|_| self.waiting.is_empty())?;
+        let mut new = self.entries.iter().rev().take_while(|entry| entry.record > after);
+        if new.any(|entry| entry.private.is_some()) {
+            return None;
+        }
+        let (events, _) = self.since(after, |_| false)?;
+        Some((events, typing))
+    }
+
     /// Who types where all can see it. `identify` adds what the hubs know of each.
     pub fn typing(
         &mut self,

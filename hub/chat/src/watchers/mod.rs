@@ -14,7 +14,8 @@ use std::{
     },
 };
 
-use loop_proto::{ids::ForumKey, sites::Scope};
+use loop_hub_gateway::EventCursor;
+use loop_proto::{ids::ForumKey, sites::Scope, v1};
 use loop_raft_store::machine::{
     Record,
     sites::{Key, Kind},
@@ -34,6 +35,8 @@ pub struct Watchers {
     forums: Mutex<HashMap<ForumKey, Watched>>,
     /// The newest record up to which the rows of some forum may have changed without records.
     rows_replaced_at: AtomicU64,
+    /// Grows with each change of the replicated state, before anybody is told of it.
+    state_version: AtomicU64,
 }
 
 /// What the watchers of one forum share.
@@ -46,6 +49,25 @@ pub(crate) struct Shared {
     pub status_version: u64,
     /// Grows when rows have changed without records.
     pub rows_version: u64,
+    /// What the last watcher who has looked at the state has found there.
+    pub last_look: Option<LastLook>,
+}
+
+/// What is true for all watchers of a forum until the replicated state changes. Its journal is up to date for as long.
+pub(crate) struct LastLook {
+    /// This is what [`Watchers::state_version`] said before the look.
+    pub state_version: u64,
+    /// The end of the log, and the forum's id there.
+    pub now: EventCursor,
+    pub readers: Readers,
+}
+
+/// Who may read a forum.
+#[derive(Clone)]
+pub(crate) enum Readers {
+    Everybody,
+    /// Each session must be checked. The forum's row is kept, because a password that was imported from AtomJump is only there.
+    Restricted(Arc<v1::ForumStored>),
 }
 
 /// Those who follow a whole site watch it as if it were a forum. Both keys are random, so they do not collide.
@@ -89,6 +111,16 @@ impl Watchers {
         self.forums.lock().is_empty()
     }
 
+    /// The replicated state has changed. This must be called before any watcher is woken for that.
+    pub(crate) fn state_changed(&self) {
+        self.state_version.fetch_add(1, Ordering::SeqCst);
+    }
+
+    /// Returns a number that grows whenever the replicated state changes.
+    pub(crate) fn state_version(&self) -> u64 {
+        self.state_version.load(Ordering::SeqCst)
+    }
+
     /// Facts of a forum have joined the log. Returns how soon its watchers should be woken for them.
     pub(crate) fn record(&self, forum: ForumKey, record: &Arc<Record>) -> Urgency {
         let Some(shared) = self.shared(forum) else { return Urgency::High };
@@ -121,7 +153,10 @@ impl Watchers {
         for key in keys {
             match key.kind {
                 Kind::Conversation => self.changed(key_of_site(key.scope), Urgency::High),
-                Kind::Forum => self.status_changed_in(ForumKey(key.id)),
+                Kind::Forum => {
+                    self.status_changed_in(ForumKey(key.id));
+                    self.changed(key_of_site(key.scope), Urgency::High);
+                }
                 Kind::Report | Kind::Private => self.status_changed_in(key_of_site(key.scope)),
                 Kind::Site | Kind::Confinement | Kind::Ban | Kind::Block | Kind::Held => {
                     _ = sites.insert(key.scope)

@@ -74,6 +74,11 @@ pub(super) struct Client {
 
 impl Client {
     pub fn new(io: Io, allowed: Arc<[IpNetwork]>) -> Self {
+        let patient = io.clone();
+        let io = io.with_dial(Arc::new(move |authority| {
+            let io = patient.clone();
+            Box::pin(async move { timeout(CONNECTED_WITHIN, io.dial(authority)).await? })
+        }));
         Self { io, allowed, web: OnceCell::new() }
     }
 
@@ -105,14 +110,9 @@ impl Client {
         let mut error = PostError::NoAddress;
         for address in addresses {
             // The name is not resolved a second time, when it could lead elsewhere.
-            let io = self.io.clone();
-            let pinned = self.io.clone().with_dial(Arc::new(move |_| {
-                let io = io.clone();
-                Box::pin(async move { timeout(CONNECTED_WITHIN, io.dial(address.to_string())).await? })
-            }));
             let connected = match is_https {
-                true => self.web().await?.dial(&pinned, host, port).await,
-                false => pinned.dial(host.to_owned()).await,
+                true => self.web().await?.dial_at(&self.io, host, address).await,
+                false => self.io.dial(address.to_string()).await,
             };
             match connected {
                 Ok(connection) => return WebServer::over(connection).await.map_err(failed),

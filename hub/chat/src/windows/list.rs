@@ -1,27 +1,23 @@
 //! The list that was made last of a forum's window, and the last change of one. Whoever polls a forum is mostly shown what the one before
 //! was, and so is whoever watches it.
 
-use std::sync::{
-    Weak,
-    atomic::{AtomicBool, Ordering},
-};
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 use loop_atomjump::{Changed, KeptChange, KeptList, ListForm, Shown};
+use loop_proto::v1;
 use parking_lot::Mutex;
 
-use super::pages::{KeptPage, PageKey, RecentPages};
-
-/// The pages that one window remembers. Readers who see different private messages need one each, and every read searches them.
-const PAGES_MAX: usize = 16;
+use super::message_json::MessageJson;
+use crate::describe::Describer;
 
 /// A place for them. Whoever changes the window clears it before anybody looks again.
 #[derive(Default)]
 pub struct ListPlace {
     list: Mutex<Option<KeptList>>,
     change: Mutex<Option<KeptChange>>,
-    /// The pages of the API that were made last, the newest first.
-    pages: Mutex<Vec<Weak<KeptPage>>>,
+    /// Unlike the lists, this outlasts changes of other messages.
+    json: Mutex<MessageJson>,
     /// One of them came since somebody last asked.
     is_new: AtomicBool,
 }
@@ -55,31 +51,37 @@ impl ListPlace {
         self.is_new.store(true, Ordering::Relaxed);
     }
 
-    /// The JSON that is kept under this key, or else a new one.
-    pub(crate) fn page(
+    /// Appends the API's JSON of these messages of the window. Returns `false` if one of them may mention somebody.
+    pub(crate) fn write_json(
         &self,
-        key: PageKey,
-        recent: &RecentPages,
-        make: impl FnOnce() -> Option<Bytes>,
-    ) -> Option<Bytes> {
-        let found = self.pages.lock().iter().filter_map(Weak::upgrade).find(|page| page.key == key);
-        if let Some(page) = found {
-            return Some(page.json.clone());
+        rows: &[&v1::MessageStored],
+        describer: &Describer<'_>,
+        out: &mut Vec<u8>,
+    ) -> bool {
+        let mut json = self.json.lock();
+        let bytes_before = json.bytes();
+        let is_written = json.write(rows, describer, out);
+        if json.bytes() > bytes_before {
+            self.is_new.store(true, Ordering::Relaxed);
         }
-        let json = make()?;
+        is_written
+    }
 
-        let mut pages = self.pages.lock();
-        pages.retain(|page| page.upgrade().is_some_and(|page| page.key.applied_index >= key.applied_index));
-        pages.truncate(PAGES_MAX - 1);
-        pages.insert(0, recent.keep(key, &json));
-        Some(json)
+    /// Drops the JSON of a message that has changed or is gone.
+    pub(super) fn forget_json(&self, id: u32) {
+        self.json.lock().forget(id);
+    }
+
+    /// Drops the lists, which any change of the window outdates.
+    pub(super) fn clear_lists(&self) {
+        *self.list.lock() = None;
+        *self.change.lock() = None;
     }
 
     /// There is nothing any more.
     pub fn clear(&self) {
-        *self.list.lock() = None;
-        *self.change.lock() = None;
-        *self.pages.lock() = Vec::new();
+        self.clear_lists();
+        *self.json.lock() = MessageJson::default();
     }
 
     /// Whether something has come that is not counted yet. It is, after this.
@@ -90,7 +92,8 @@ impl ListPlace {
     /// What all cost in memory.
     pub fn bytes(&self) -> usize {
         let list = self.list.lock().as_ref().map_or(0, KeptList::bytes);
-        list + self.change.lock().as_ref().map_or(0, KeptChange::bytes)
+        let change = self.change.lock().as_ref().map_or(0, KeptChange::bytes);
+        list + change + self.json.lock().bytes()
     }
 }
 
@@ -146,37 +149,6 @@ mod tests {
             assert!(list.bytes() <= counted, "it has grown unnoticed at {now_s}");
         }
         assert_eq!(shown(&window, Some(&list), 0, 130), shown(&window, None, 0, 130), "another form");
-    }
-
-    #[test]
-    fn a_page_is_shared_until_anything_changes_and_takes_no_room_from_windows() {
-        let (list, recent) = (ListPlace::default(), RecentPages::default());
-        let read = |applied_index, limit, json: &'static str| {
-            let key = PageKey { applied_index, limit, message_ids: vec![1] };
-            list.page(key, &recent, || Some(json.into())).unwrap()
-        };
-        assert_eq!([read(1, 25, "a"), read(1, 25, "b")], ["a", "a"]);
-        assert!(!list.has_grown() && list.bytes() == 0);
-        assert_eq!([read(2, 25, "c"), read(2, 10, "d")], ["c", "d"]);
-        list.clear();
-        assert_eq!(read(2, 10, "e"), "e");
-    }
-
-    #[test]
-    fn only_readers_who_see_the_same_messages_share_a_page() {
-        let list = ListPlace::default();
-        let recent = RecentPages::default();
-        let read = |ids: &[u32], json: &'static str| {
-            let key = PageKey { message_ids: ids.to_vec(), ..PageKey::default() };
-            list.page(key, &recent, || Some(json.into())).unwrap()
-        };
-        assert_eq!([read(&[2, 1], "Ann"), read(&[3, 1], "Ben"), read(&[1], "all")], ["Ann", "Ben", "all"]);
-        assert_eq!([read(&[2, 1], "new"), read(&[3, 1], "new"), read(&[1], "new")], ["Ann", "Ben", "all"]);
-
-        for id in (4..).take(PAGES_MAX) {
-            read(&[id], "other");
-        }
-        assert_eq!(read(&[1], "new"), "new", "the oldest pages are forgotten");
     }
 
     #[test]

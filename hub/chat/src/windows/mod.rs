@@ -17,12 +17,12 @@ mod liars;
 mod list;
 mod loading;
 mod matching;
+mod message_json;
 #[cfg(test)]
 mod misses;
 mod need;
 mod older;
 mod opinions;
-mod pages;
 #[cfg(test)]
 mod private_rows;
 mod question;
@@ -71,13 +71,11 @@ pub use self::{
 pub(crate) use self::{
     check::DAMAGED,
     need::{LISTED_MESSAGES, Need},
-    pages::PageKey,
     walk::{CheckedRow, Source, Walk},
 };
 use self::{
     check::{Page, Which},
     need::SpareRows,
-    pages::RecentPages,
     question::{Question, Sent},
     table::SLOT_BYTES,
     view::Position,
@@ -104,7 +102,6 @@ const TITLES_MAX: NonZeroUsize = NonZeroUsize::new(4096).unwrap();
 pub struct Windows {
     /// Those that are loaded.
     pub cache: Arc<WindowCache>,
-    pub(crate) pages: RecentPages,
     rows: PeerRows,
     spare_rows: SpareRows,
     opinions: Option<Opinions>,
@@ -125,7 +122,6 @@ impl Windows {
         let loads = Arc::new(Semaphore::new(loads_max(&cache)));
         Arc::new(Self {
             cache,
-            pages: RecentPages::default(),
             rows,
             spare_rows: SpareRows::default(),
             opinions,

@@ -16,7 +16,7 @@ use futures::{
     FutureExt,
     future::{BoxFuture, Shared},
 };
-use loop_atomjump::{ForumWindow, Row};
+use loop_atomjump::{ForumWindow, Row, message_of};
 use loop_hub_gateway::CallError;
 use loop_proto::{ids::PeerId, v1};
 use parking_lot::{Mutex, RwLock, RwLockWriteGuard};
@@ -123,10 +123,11 @@ impl Loaded {
     /// Everything that was applied while rows were on their way goes on top of them, also what they hold already: it ends in the
     /// same, and nothing rests on what a replica says of its position.
     fn catch_up(&mut self, kept: Kept) {
-        kept.records.iter().for_each(|(record, facts)| self.apply(*record, facts));
+        kept.records.iter().for_each(|(record, facts)| self.apply(*record, facts, |_| ()));
     }
 
-    fn apply(&mut self, record: u64, facts: &Bytes) {
+    /// Calls `changed` with the id of each message that the facts store, hide or remove.
+    fn apply(&mut self, record: u64, facts: &Bytes, changed: impl Fn(u32)) {
         // What is in the log was read and checked before it was committed. What a message says was looked at by the hub that proposed it,
         // whichever version that runs, and browsers take it as it is: so it is looked at once more.
         let Ok(facts) = v1::Facts::decode(facts.clone()) else { return };
@@ -134,6 +135,9 @@ impl Loaded {
             if let Some(v1::fact::Kind::MessageStored(message)) = &mut fact.kind {
                 make_harmless(message);
                 self.sent.remove(&message.id);
+            }
+            if let Some(id) = message_of(&fact) {
+                changed(id);
             }
             self.window.apply(&fact, record);
         }
@@ -152,8 +156,15 @@ pub(super) enum Installed {
 impl Slot {
     /// The contents, to be changed: no list of them holds any more, and nothing that was fetched from below them.
     fn change(&self) -> RwLockWriteGuard<'_, Contents> {
-        let contents = self.contents.write();
+        let contents = self.change_messages();
         self.list.clear();
+        contents
+    }
+
+    /// The same for a caller who names the messages that change. The JSON of the others stays.
+    fn change_messages(&self) -> RwLockWriteGuard<'_, Contents> {
+        let contents = self.contents.write();
+        self.list.clear_lists();
         *self.older.lock() = Arc::default();
         contents
     }
@@ -314,12 +325,12 @@ impl Slot {
 
     /// A record of this forum was applied. Returns what the window costs now, if that has changed.
     pub fn apply(&self, record: u64, facts: &Bytes) -> Option<usize> {
-        let mut contents = self.change();
+        let mut contents = self.change_messages();
         match &mut *contents {
             Contents::Ready(loaded) => {
-                loaded.apply(record, facts);
+                loaded.apply(record, facts, |id| self.list.forget_json(id));
                 loaded.growing.take_if(|kept| !kept.push(record, facts));
-                return Some(loaded.window.bytes());
+                return Some(loaded.window.bytes() + self.list.bytes());
             }
             Contents::Loading(kept) => {
                 if !kept.push(record, facts) {

@@ -4,7 +4,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     io,
-    sync::Arc,
+    sync::{Arc, OnceLock},
     time::Duration,
 };
 
@@ -26,6 +26,7 @@ use super::{
     greeting::{Greet, Greetings, OwnLog},
     memory::MemoryPressure,
     others::{Others, Standing},
+    secrets::OwnSecrets,
     topology::Topology,
 };
 
@@ -61,6 +62,9 @@ pub struct Group {
     /// How this hub's background duties fare.
     #[doc(hidden)]
     pub duties: Duties,
+    /// This is set if the hub has its process to itself, and so can restart with other secrets.
+    #[doc(hidden)]
+    pub secrets: OnceLock<Arc<OwnSecrets>>,
     /// Whether all hold the same state.
     pub digests: Digests,
     /// The links between the hubs.
@@ -91,6 +95,7 @@ impl Group {
             others,
             memory: MemoryPressure::default(),
             duties: Duties::default(),
+            secrets: OnceLock::new(),
             digests,
             topology: Arc::default(),
         })

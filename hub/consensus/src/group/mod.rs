@@ -9,6 +9,7 @@ mod greeting;
 mod hubs;
 mod memory;
 mod others;
+pub(crate) mod secrets;
 pub mod topology;
 
 pub use clock::{Stamps, is_off};

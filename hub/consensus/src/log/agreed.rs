@@ -211,6 +211,12 @@ impl AgreedLog {
         &self.group.duties
     }
 
+    /// Returns whether a code for a hub might yield new secrets to somebody who had only the former ones.
+    #[doc(hidden)]
+    pub fn are_codes_suspect(&self) -> bool {
+        self.group.secrets.get().is_some_and(|secrets| secrets.are_codes_suspect())
+    }
+
     /// Whether a new write would have to wait behind a full queue.
     pub fn is_full(&self) -> bool {
         self.proposer.is_full()

@@ -3,6 +3,10 @@
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
+use loop_proto::{
+    sites::{POSITIONS, THEMES},
+    v1,
+};
 
 use super::invite::time;
 
@@ -34,7 +38,7 @@ pub enum SiteCommand {
     /// Show a site's settings, staff, keys for single sign-on, and the line to embed
     Show(SiteId),
     /// Change a site's settings. Those that are not named stay
-    Set(SetSite),
+    Set(Box<SetSite>),
     /// Give a site to another account
     Transfer(SiteAccount),
     /// Make an account a moderator. Where hubs send mail, its address must be confirmed
@@ -198,4 +202,45 @@ pub struct SetSite {
     /// The privacy notice to which the chat links; '' is the hubs'
     #[arg(long, value_name = "URL")]
     pub privacy_url: Option<String>,
+    /// Mail answers to visitors, and messages to the team
+    #[arg(long, value_name = "BOOL")]
+    pub mail: Option<bool>,
+    /// Wait so long before a mail, in case its message is read in the chat
+    #[arg(long, value_name = "SECONDS")]
+    pub mail_delay: Option<u32>,
+    /// What a desk says first; '' is the built-in text
+    #[arg(long, value_name = "TEXT")]
+    pub greeting: Option<String>,
+    /// What a desk says while the team is away; '' is the built-in text
+    #[arg(long, value_name = "TEXT")]
+    pub away_notice: Option<String>,
+    /// The chat's colour, such as ffcc00; '' is the built-in blue
+    #[arg(long)]
+    pub color: Option<String>,
+    /// auto follows the visitor's device. So does page, but a chat inside a page follows that page
+    #[arg(long, value_parser = THEMES)]
+    pub theme: Option<String>,
+    /// The corner of the button
+    #[arg(long, value_parser = POSITIONS)]
+    pub position: Option<String>,
+    /// A text on the button; '' leaves only its symbol
+    #[arg(long, value_name = "TEXT")]
+    pub button_text: Option<String>,
+    /// The address of an image that was uploaded to this server; '' removes the logo
+    #[arg(long, value_name = "URL")]
+    pub logo: Option<String>,
+    /// The time zone of the opening hours, such as Europe/Berlin
+    #[arg(long, value_name = "ZONE")]
+    pub time_zone: Option<String>,
+    /// A desk's opening hours, such as 'mon-fri 9:00-17:00, sat 10:00-14:00'; '' is always open
+    #[arg(long, value_name = "LIST", value_delimiter = ',')]
+    pub hours: Option<Vec<String>>,
+    /// Add or replace a saved reply, or remove it if the text is empty. May be repeated
+    #[arg(long = "saved-reply", value_name = "SHORTCUT=TEXT", value_parser = saved_reply)]
+    pub saved_replies: Vec<v1::SavedReply>,
+}
+
+fn saved_reply(typed: &str) -> Result<v1::SavedReply, &'static str> {
+    let (shortcut, text) = typed.split_once('=').ok_or("write it as SHORTCUT=TEXT")?;
+    Ok(v1::SavedReply { shortcut: shortcut.to_owned(), text: text.to_owned() })
 }

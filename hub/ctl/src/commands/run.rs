@@ -21,6 +21,7 @@ use super::{
     environment::{Environment, Run},
     exit_codes, folder, peer_downloads,
     publish::{self, Publish},
+    rotate,
     watch::{self, MIGRATIONS_MAX},
 };
 use crate::{
@@ -50,7 +51,13 @@ pub async fn run<I: Read, O: Write, E: Write>(
     args: &Args,
     env: Environment<I, O, E>,
 ) -> Result<(), AdminError> {
-    let admin = if args.command.asks_hubs() { admin(args)? } else { Admin::new(&[], args.timeout)? };
+    let admin = match &args.command {
+        Command::Erase(DataCommand::Rotate(asked)) if asked.all => {
+            rotate::after_earlier_rotation(|| admin(args)).await?
+        }
+        command if command.asks_hubs() => admin(args)?,
+        _ => Admin::new(&[], args.timeout)?,
+    };
     let width = if args.wide { Width::WIDE } else { env.terminal.unwrap_or(Width::USUAL) };
     let mut command = args.command.clone();
     if let Command::Hub(HubCommand::Remove { yes, .. }) = &mut command {
@@ -116,6 +123,11 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
             Command::Erase(DataCommand::Accept { problem }) => self.accept(*problem).await,
             Command::Erase(DataCommand::Check) => self.check().await,
             Command::Erase(DataCommand::Decrypt { key_file }) => self.decrypt(key_file).await,
+            Command::Erase(DataCommand::MoveIn(args)) => self.move_in(args).await,
+            Command::Erase(DataCommand::MoveOut(args)) => self.move_out(args).await,
+            Command::Erase(DataCommand::AdoptImages { dir }) => self.adopt_images(dir.as_deref()).await,
+            Command::Erase(DataCommand::PluginTexts { switch }) => self.plugin_texts(*switch).await,
+            Command::Erase(DataCommand::Rotate(args)) => self.rotate(args).await,
             Command::Erase(DataCommand::Clock(command)) => self.clock(*command).await,
             Command::Erase(DataCommand::Dashboard) => {
                 self.print(&LoginLinkView { link: self.admin.login_link().await? })
@@ -269,6 +281,7 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
             StaticCommand::Publish { dir, prefix, prune, dry_run } => {
                 let prefix = folder::prefix(prefix)?;
                 let found = folder::walk(dir, &prefix, publish::files_max(&self.admin).await?)?;
+                let found = self.without_imported_images(found, *dry_run).await?;
                 let watched = self.is_watched();
                 let publish = Publish { found, prefix, prune: *prune, dry_run: *dry_run, watched };
                 let view = publish.run(&self.admin).await?;

@@ -7,7 +7,7 @@ use loop_proto::v1::{self, ListPage, NoArguments, site_request::Action};
 
 use super::environment::Run;
 use crate::{
-    args::site::{BanUser, SetSite, SiteCommand, SiteUser},
+    args::site::{BanUser, SiteCommand, SiteUser},
     table::clean,
     view::{SiteList, SiteView},
 };
@@ -53,8 +53,8 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
                 let site = v1::CreateSite { name, origins, owner_email, confinement, desk: *desk };
                 (&String::new(), "", Action::Create(site))
             }
-            C::Show(site) => (&site.id, "", Action::Show(NoArguments {})),
-            C::Set(set) => (&set.site, "", Action::Configure(self.site_settings(set.clone()).await?)),
+            C::Show(site) => return self.show_site(&site.id).await,
+            C::Set(set) => return self.set_site((**set).clone()).await,
             C::Transfer(to) => (&to.site, "", Action::Transfer(address(&to.email))),
             C::AddModerator(who) => (&who.site, "", Action::AddModerator(address(&who.email))),
             C::Invite(site) => (&site.id, "", Action::InviteModerator(NoArguments {})),
@@ -140,22 +140,6 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
         Ok(Some(v1::Confinement { confined, members_only }))
     }
 
-    async fn site_settings(&self, set: SetSite) -> Result<v1::SiteSettings, AdminError> {
-        let shown = self.ask_site(&set.site, "", Action::Show(NoArguments {})).await?;
-        let before = shown.sites.into_iter().find_map(|site| site.settings).unwrap_or_default();
-        Ok(v1::SiteSettings {
-            name: set.name.unwrap_or(before.name),
-            origins: set.origins.unwrap_or(before.origins),
-            slow_mode_s: set.slow_mode.unwrap_or(before.slow_mode_s),
-            accounts_only: set.accounts_only.unwrap_or(before.accounts_only),
-            hold_first: set.hold_first.unwrap_or(before.hold_first),
-            hold_links: set.hold_links.unwrap_or(before.hold_links),
-            hold_words: set.hold_words.as_deref().map_or(before.hold_words, words_of),
-            allow_floods: set.allow_floods.unwrap_or(before.allow_floods),
-            privacy_url: set.privacy_url.unwrap_or(before.privacy_url),
-        })
-    }
-
     async fn site_policy(
         &mut self,
         (enabled, creators, sites_only): (Option<bool>, Option<String>, Option<bool>),
@@ -221,24 +205,5 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
             address: asked.address,
             delete_messages: false,
         }))
-    }
-}
-
-/// People paste lists with a word on each line, or with the commas and semicolons of their own script.
-fn words_of(between_commas: &[String]) -> Vec<String> {
-    let words = between_commas.iter().flat_map(|part| part.split(|c| "\n\r;，；、､،؛".contains(c)));
-    let words = words.map(|word| word.trim_start_matches('\u{feff}').trim());
-    words.filter(|word| !word.is_empty()).map(str::to_owned).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn word_lists_are_taken_as_people_save_them() {
-        for list in ["a b\nc", "\u{feff}a b\r\nc\r\n", "a b; c", "a b，c", "a b، c"] {
-            assert_eq!(words_of(&[list.to_owned()]), ["a b", "c"], "{list}");
-        }
     }
 }

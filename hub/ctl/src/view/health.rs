@@ -28,14 +28,14 @@ view! {
         awaits_restore: bool,
         cost_of_loss: String,
         pub(super) backup_age_ms: Option<u64>,
-        problem_details: Vec<v1::Problem> = Vec::new(),
+        problem_details: Vec<v1::Problem> = v1::Diagnosis::of_sentences(&report).problems,
         refused: Vec<v1::RefusedRequest> = Vec::new(),
         duties: Vec<v1::DutyStatus> = Vec::new(),
     }
 }
 
 impl HealthView {
-    /// Adds the problems as values, from which the exit code follows.
+    /// Takes the hub's own diagnosis instead of what its sentences show.
     pub(super) fn with(self, diagnosis: v1::Diagnosis) -> Self {
         Self {
             problem_details: diagnosis.problems,
@@ -98,8 +98,7 @@ mod tests {
     fn view(change: impl FnOnce(&mut v1::HealthReport)) -> HealthView {
         let mut report = v1::HealthReport { ready: true, quorum: true, forums: 13, ..Default::default() };
         change(&mut report);
-        let diagnosis = v1::Diagnosis::of_sentences(&report);
-        HealthView::from(report).with(diagnosis)
+        HealthView::from(report)
     }
 
     /// A script that upgraded one hub after the other stopped the second one while the first was down.

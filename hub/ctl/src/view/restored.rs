@@ -39,6 +39,8 @@ impl View for RestoreReport {
             }
             None => String::new(),
         };
+        let advice = "note      if somebody else has this backup, run `hubctl rotate`, also if you have done so before";
+        files += &width.wrap(advice, "note      ".len());
         format!("{}{files}took      {took_s} s\n{compared}", imported.text_within(now_ms, width))
     }
 }

@@ -13,7 +13,14 @@ use super::{
 #[serde(untagged)]
 pub enum SiteView {
     /// A site as it is now.
-    Site(Box<v1::SiteInfo>),
+    Site {
+        /// This has the settings of release 0.4.0.
+        #[serde(flatten)]
+        site: Box<v1::SiteInfo>,
+        /// Only `site show` and `site set` ask for these.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        all_settings: Option<Box<v1::Settings>>,
+    },
     /// What the operator allows.
     Policy(v1::SitePolicy),
     /// A new invitation.
@@ -33,7 +40,10 @@ impl From<v1::SiteReply> for SiteView {
         if !reply.link.is_empty() {
             return Self::Invitation { link: reply.link };
         }
-        reply.sites.pop().map_or(Self::Done { pending: reply.pending }, |site| Self::Site(Box::new(site)))
+        reply.sites.pop().map_or(Self::Done { pending: reply.pending }, |site| Self::Site {
+            site: Box::new(site),
+            all_settings: None,
+        })
     }
 }
 
@@ -57,14 +67,14 @@ impl View for SiteView {
                     false => ("socket.io", "open, except on hubs with --realtime false".to_owned()),
                 },
             ],
-            Self::Site(site) => site_lines(site),
+            Self::Site { site, all_settings } => site_lines(site, all_settings.as_deref()),
         };
         // Not wrapped: the key and the line to embed are copied from here.
         lines.iter().map(|(name, value)| format!("{name:14}{}\n", dash(&clean(value)))).collect()
     }
 }
 
-fn site_lines(site: &v1::SiteInfo) -> Vec<(&str, String)> {
+fn site_lines<'a>(site: &'a v1::SiteInfo, all_settings: Option<&v1::Settings>) -> Vec<(&'a str, String)> {
     let settings = site.settings.clone().unwrap_or_default();
     let mut lines = vec![("id", site.id.clone()), ("name", settings.name)];
     lines.extend(site.staff.iter().map(|one| {
@@ -81,6 +91,9 @@ fn site_lines(site: &v1::SiteInfo) -> Vec<(&str, String)> {
         ("hold-words", settings.hold_words.join(", ")),
         ("allow-floods", settings.allow_floods.to_string()),
         ("privacy-url", settings.privacy_url),
+    ]);
+    lines.extend(all_settings.map_or(Vec::new(), further_lines));
+    lines.extend([
         ("confined", site.confinement.is_some_and(|set| set.confined).to_string()),
         ("members-only", site.confinement.is_some_and(|set| set.members_only).to_string()),
         ("forums", site.forums.to_string()),
@@ -89,6 +102,24 @@ fn site_lines(site: &v1::SiteInfo) -> Vec<(&str, String)> {
     lines.extend(site.keys.iter().map(|key| ("key", key.clone())));
     lines.push(("embed", site.embed.clone()));
     lines
+}
+
+fn further_lines(settings: &v1::Settings) -> Vec<(&'static str, String)> {
+    let hours = settings.hours.as_ref().map(|hours| hours.values.join(", "));
+    let shortcuts = Vec::from_iter(settings.saved_replies.iter().map(|reply| format!("/{}", reply.shortcut)));
+    vec![
+        ("mail", settings.mail().to_string()),
+        ("greeting", settings.greeting().to_owned()),
+        ("away-notice", settings.away_notice().to_owned()),
+        ("color", settings.color().to_owned()),
+        ("theme", settings.theme().to_owned()),
+        ("position", settings.position().to_owned()),
+        ("button-text", settings.button_text().to_owned()),
+        ("logo", if settings.logo().is_empty() { "" } else { "an image" }.to_owned()),
+        ("time-zone", settings.time_zone().to_owned()),
+        ("hours", hours.unwrap_or_default()),
+        ("saved-replies", shortcuts.join(" ")),
+    ]
 }
 
 /// One of a site's lists, or that of all sites.

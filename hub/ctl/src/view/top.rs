@@ -78,7 +78,7 @@ impl TopView {
         }
     }
 
-    /// Adds the problems as values.
+    /// Takes the hub's own diagnosis instead of what its sentences show.
     pub fn with(self, diagnosis: v1::Diagnosis) -> Self {
         Self { health: self.health.map(|health| health.with(diagnosis)), ..self }
     }

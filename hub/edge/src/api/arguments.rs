@@ -44,7 +44,7 @@ impl Arguments {
         let header = |name| parts.headers.get(name).map(|value| value.as_bytes().to_vec());
         match (operation.action, header("idempotency-key"), header("last-event-id")) {
             (Action::SendMessage, Some(key), _) => arguments.add(operation, "idempotency_key", key)?,
-            (Action::FollowEvents | Action::PollEvents, _, Some(cursor)) => {
+            (Action::FollowEvents | Action::PollEvents, _, Some(cursor)) if !cursor.is_empty() => {
                 // A browser comes back to the URL with which it began.
                 arguments.0.remove("cursor");
                 arguments.add(operation, "cursor", cursor)?;

@@ -1,5 +1,6 @@
 //! The values and limits of fields. The `.proto` files have them only in comments, with which a test compares these tables.
 
+use loop_proto::sites;
 use serde_json::{Value, json};
 
 const RIGHTS: &[&str] = &["read", "write", "moderate"];
@@ -22,6 +23,8 @@ const ENUMS: &[(&str, &str, &[&str])] = &[
     ("InboxItem",     "state",    &["", "deleted", "unavailable"]),
     ("TextVerdict",   "reason",   &["", "link", "word"]),
     ("SitePolicy",    "creators", &["accounts", "confirmed", "operator"]),
+    ("Settings",      "theme",    &sites::THEMES),
+    ("Settings",      "position", &sites::POSITIONS),
     ("CreateWebhook", "format",   &["json", "text"]),
     ("WebhookInfo",   "format",   &["json", "text"]),
 ];
@@ -47,6 +50,9 @@ const LIMITS: &[(&str, &str, u32)] = &[
     ("SupportSettings",       "mail_delay_s",    3600),
     ("SupportSettings",       "greeting",        500),
     ("SupportSettings",       "away_notice",     500),
+    ("Settings",              "button_text",     30),
+    ("Settings",              "saved_replies",   100),
+    ("SavedReply",            "text",            4000),
 ];
 
 /// Adds what the tables say of a field to its schema.
@@ -55,7 +61,9 @@ pub fn add(schema: &mut Value, message: &str, field: &str) {
         schema["enum"] = json!(values);
     }
     // A change of single settings has the fields of two messages.
-    let is_own = |of: &str| of == message || message == "SettingsChange" && of.ends_with("Settings");
+    let is_own = |of: &str| {
+        of == message || ["SettingsChange", "Settings"].contains(&message) && of.ends_with("Settings")
+    };
     let keyword = match schema["type"].as_str() {
         Some("string") => "maxLength",
         Some("array") => "maxItems",

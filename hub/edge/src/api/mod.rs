@@ -172,6 +172,9 @@ impl Api<'_> {
                 }
                 ok(&rpc.call(request.typed()?).await?)
             }
+            Action::GetSettings => ok(&rpc.get_settings(request.typed()?).await?),
+            Action::UpdateSettings => ok(&rpc.update_settings(request.typed()?).await?),
+            Action::GetAppearance => ok(&rpc.get_appearance(request.typed()?).await?),
             Action::UploadImage => unreachable!("`serve` answers it"),
         })
     }

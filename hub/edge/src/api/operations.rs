@@ -27,6 +27,9 @@ pub enum Action {
     PollEvents,
     UploadImage,
     ManageSite,
+    GetSettings,
+    UpdateSettings,
+    GetAppearance,
 }
 
 /// One route.
@@ -52,7 +55,7 @@ const fn operation(
 }
 
 #[rustfmt::skip]
-pub static OPERATIONS: [Operation; 19] = [
+pub static OPERATIONS: [Operation; 22] = [
     operation(Action::SendMessage,    Method::POST,   "/messages",                        "SendMessage",    &["forum", "text"]),
     operation(Action::ListMessages,   Method::GET,    "/messages",                        "ListMessages",   &["forum"]),
     operation(Action::GetMessage,     Method::GET,    "/messages/{id}",                   "GetMessage",     &["forum"]),
@@ -71,6 +74,9 @@ pub static OPERATIONS: [Operation; 19] = [
     operation(Action::WhoAmI,         Method::GET,    "/me",                              "WhoAmI",         &[]),
     operation(Action::RequestPasswordReset, Method::POST, "/password-reset",        "RequestPasswordReset", &["email"]),
     operation(Action::ManageSite,     Method::POST,   "/site",                            "Call",           &["action"]),
+    operation(Action::GetSettings,    Method::GET,    "/settings",                        "GetSettings",    &["site"]),
+    operation(Action::UpdateSettings, Method::PATCH,  "/settings",                        "UpdateSettings", &["site", "settings"]),
+    operation(Action::GetAppearance,  Method::GET,    "/appearance",                      "GetAppearance",  &["site"]),
     Operation { action: Action::UploadImage, method: Method::POST, path: "/images", rpc: None, required: &[] },
 ];
 

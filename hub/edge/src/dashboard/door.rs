@@ -1,19 +1,20 @@
 //! The way to the dashboard for browsers, which cannot show the admin token with each request: who has shown it once has a cookie.
 //!
-//! Hubs keep nothing of it, and each of them knows the cookies of all others, because they have the same token. So one log-in is enough
-//! for all that a browser reaches by one host's name: behind a balancer, through a tunnel, or at several ports of a machine. Whoever logs
-//! out has their browser forget the cookie. A copy of it would hold until its time is over, or until the hubs have another token.
+//! Each hub knows the cookies of all others, because they have the same token. So one log-in is enough for all that a browser reaches
+//! by one host's name: behind a balancer, through a tunnel, or at several ports of a machine. A cookie names its [`Login`], which a
+//! logout or a rotation can end before its time.
 
 use http::HeaderMap;
 use loop_net::{passes::Passes, secret::Secret};
 
-use crate::shim;
+use crate::{gateway::setup::Login, shim};
 
 /// A working day. Whoever comes back tomorrow shows the token again.
 const PASS_S: u64 = 12 * 3600;
 /// How the names of these cookies begin. The address follows: browsers show a cookie to every port of a machine, and there may be hubs of
 /// another group, whose cookie must not take this one's place.
 const NAME: &str = "operator-";
+const NOTE_BYTES: usize = size_of::<u128>();
 
 /// Lets browsers in.
 pub struct Door(Passes);
@@ -25,28 +26,35 @@ impl Door {
     }
 
     /// What a browser is told to keep that has shown the token `now`, in Unix seconds, and has reached us as `authority`.
-    pub fn cookie(&self, authority: &str, now: u64, is_secure: bool) -> String {
+    pub fn cookie(&self, login: Login, authority: &str, now: u64, is_secure: bool) -> String {
         let address: String = authority.chars().filter(char::is_ascii_alphanumeric).collect();
-        let pass = self.0.make(now.saturating_add(PASS_S));
+        let note = (u128::from(login.round) << u64::BITS | u128::from(login.id)).to_be_bytes();
+        let pass = self.0.make_with(now.saturating_add(PASS_S), note);
         set_cookie(&format!("{NAME}{address}"), pass.expose(), PASS_S, is_secure)
     }
 
-    /// Whether a browser has shown the token to one of the hubs.
-    pub fn knows(&self, headers: &HeaderMap, now: u64) -> bool {
-        shim::cookies(headers).beginning(NAME).any(|(_, pass)| self.0.know(pass, now))
+    /// Returns the logins that a browser's cookies name, each with the time at which it expires.
+    pub fn logins(&self, headers: &HeaderMap, now: u64) -> Vec<(Login, u64)> {
+        let login = |note: u128| Login { round: (note >> u64::BITS) as u32, id: note as u64 };
+        let cookies = shim::cookies(headers);
+        let passes = cookies.beginning(NAME).filter_map(|(_, pass)| self.0.read(pass, now));
+        passes.map(|(until_s, note)| (login(u128::from_be_bytes(note)), until_s)).collect()
     }
 
     /// What a browser is told so that no hub knows it any more.
     pub fn forget(&self, headers: &HeaderMap, now: u64, is_secure: bool) -> Vec<String> {
         let cookies = shim::cookies(headers);
-        let ours = cookies.beginning(NAME).filter(|(_, pass)| self.0.know(pass, now));
+        let ours = cookies.beginning(NAME).filter(|(_, pass)| self.0.read::<NOTE_BYTES>(pass, now).is_some());
         ours.map(|(name, _)| set_cookie(&String::from_utf8_lossy(name), "", 0, is_secure)).collect()
     }
 }
 
+/// Without a `Path`, the cookie goes only to the folder of the log-in page, and not to a website behind the same proxy.
+///
+/// With `SameSite=Lax`, a link on another site opens the dashboard. Orders are POST requests, for which other sites get no cookie.
 fn set_cookie(name: &str, value: &str, seconds: u64, is_secure: bool) -> String {
     let secure = if is_secure { "; Secure" } else { "" };
-    format!("{name}={value}; Max-Age={seconds}; Path=/; HttpOnly; SameSite=Strict{secure}")
+    format!("{name}={value}; Max-Age={seconds}; HttpOnly; SameSite=Lax{secure}")
 }
 
 #[cfg(test)]
@@ -56,6 +64,13 @@ mod tests {
     use super::*;
 
     const NOW: u64 = 1_795_000_000;
+    const LOGIN: Login = Login { round: 3, id: u64::MAX - 1 };
+
+    impl Door {
+        fn knows(&self, headers: &HeaderMap, now: u64) -> bool {
+            self.logins(headers, now) == [(LOGIN, NOW + PASS_S)]
+        }
+    }
 
     fn door(token: &str) -> Door {
         Door::new(token.to_owned().into())
@@ -70,9 +85,9 @@ mod tests {
     #[test]
     fn a_browser_that_has_shown_the_token_to_one_hub_is_known_to_all_for_a_working_day() {
         let (here, there, of_others) = (door("token"), door("token"), door("another token"));
-        let cookie = here.cookie("127.0.0.1:9180", NOW, false);
-        assert!(cookie.ends_with("HttpOnly; SameSite=Strict"), "{cookie}");
-        assert!(here.cookie("hub.example", NOW, true).ends_with("; Secure"));
+        let cookie = here.cookie(LOGIN, "127.0.0.1:9180", NOW, false);
+        assert!(cookie.ends_with("HttpOnly; SameSite=Lax"), "{cookie}");
+        assert!(here.cookie(LOGIN, "hub.example", NOW, true).ends_with("; Secure"));
         let browser = showing(&["lang=de", &cookie]);
         assert!(here.knows(&browser, NOW) && there.knows(&browser, NOW + PASS_S - 1));
         assert!(!there.knows(&browser, NOW + PASS_S) && !of_others.knows(&browser, NOW));
@@ -84,9 +99,9 @@ mod tests {
         let (ours, others) = (door("token"), door("another token"));
         let at = |port: u16| format!("127.0.0.1:{port}");
         let kept = [(&ours, 9180), (&others, 9280), (&ours, 9181)];
-        let kept = kept.map(|(door, port)| door.cookie(&at(port), NOW, false));
+        let kept = kept.map(|(door, port)| door.cookie(LOGIN, &at(port), NOW, false));
         let forgotten = ours.forget(&showing(&kept.each_ref().map(String::as_str)), NOW, false);
-        let end = "=; Max-Age=0; Path=/; HttpOnly; SameSite=Strict";
+        let end = "=; Max-Age=0; HttpOnly; SameSite=Lax";
         assert_eq!(forgotten, [9180, 9181].map(|port| format!("operator-127001{port}{end}")));
     }
 }

@@ -8,6 +8,8 @@ use loop_proto::{
 };
 use serde::Serialize;
 
+use crate::gateway::setup::SecretUses;
+
 const EVENTS_MAX: usize = 50;
 
 #[derive(Clone, Copy, Serialize)]
@@ -37,6 +39,7 @@ enum ArchiveState {
 #[derive(Default)]
 pub struct EventLog {
     previous: Option<(Snapshot, ArchiveState)>,
+    previous_uses: Option<SecretUses>,
     events: VecDeque<Event>,
 }
 
@@ -72,6 +75,24 @@ impl EventLog {
             }
         }
         self.previous = Some((cluster, archive));
+    }
+
+    /// Adds what operators have done with secrets since the last call, through whichever hub.
+    pub fn observe_secrets(&mut self, uses: SecretUses, at_ms: u64) {
+        // A starting hub replays its log, and would report all that it finds there as new.
+        if self.previous.is_none() {
+            return;
+        }
+        let Some(before) = self.previous_uses.replace(uses) else { return };
+        for (has_happened, text) in [
+            (uses.backups != before.backups, "An operator has made a backup."),
+            (uses.recovery_keys != before.recovery_keys, "An operator was shown the recovery key."),
+            (uses.rotations != before.rotations, "An operator has rotated the secrets."),
+        ] {
+            if has_happened {
+                self.add(at_ms, (Level::Info, text.to_owned()));
+            }
+        }
     }
 
     fn add(&mut self, at_ms: u64, (level, text): (Level, String)) {

@@ -13,21 +13,26 @@ mod view;
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, LazyLock},
+    sync::{
+        Arc, LazyLock,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
 
 use bytes::Bytes;
-use futures::{FutureExt, StreamExt, future::BoxFuture};
+use futures::{
+    FutureExt, StreamExt,
+    future::{BoxFuture, join_all, ready},
+};
 use http::{
     HeaderValue, Method, Request, StatusCode,
-    header::{AUTHORIZATION, CACHE_CONTROL, RETRY_AFTER, SET_COOKIE},
+    header::{AUTHORIZATION, RETRY_AFTER, SET_COOKIE},
     request::Parts,
 };
 use hyper::body::Incoming;
 use loop_net::{
     admin_token::SCHEME,
-    callers::OverTls,
     places::Places,
     proxies::TrustedProxies,
     secret::Secret,
@@ -46,10 +51,11 @@ use self::{door::Door, newest::Newest, orders::Order, recorder::Recorder};
 pub use crate::gateway::desk::{Desk, NoOperator};
 use crate::{
     answer::{self, Answer},
+    answer_body::AnswerBody,
     assets, base_url,
     body::{Bodies, waits_for_continue},
     environment::Environment,
-    gateway::setup::LinkError,
+    gateway::setup::{LinkError, Login, MakeBackup},
     sender,
     shim::{self, Refusal},
 };
@@ -69,6 +75,7 @@ const LOGIN: &str = include_str!("../../../web/dashboard/login.html");
 const LOGIN_SCRIPT: &[u8] = include_bytes!("../../../web/dashboard/login.js");
 const STYLE: &[u8] = concat!(
     include_str!("../../../web/dashboard/theme.css"),
+    include_str!("../../../web/dashboard/frame.css"),
     include_str!("../../../web/dashboard/style.css"),
     include_str!("../../../web/dashboard/picture.css"),
 )
@@ -80,7 +87,7 @@ const ERASURE_SCRIPT: &[u8] = include_bytes!("../../../web/dashboard/erasure.js"
 const FAVICON: &[u8] = include_bytes!("../../../web/favicon.svg");
 
 /// For whoever has logged in.
-const LOG_OUT: &str = r#"<form method="post" action="/logout"><button>Log out</button></form>"#;
+const LOG_OUT: &str = r#"<form method="post" action="logout"><button>Log out</button></form>"#;
 
 /// The pages run a script of ours, ask this hub alone, and are nobody's to show in a frame.
 const POLICY: HeaderValue = HeaderValue::from_static(
@@ -103,6 +110,9 @@ pub struct Dashboard {
     /// For pages that stay open.
     places: Arc<Places>,
     bodies: Bodies,
+    make_backup: Option<Box<MakeBackup>>,
+    /// The last download was of a verified backup, and no browser has said yet that it has all of it.
+    has_unconfirmed_backup: AtomicBool,
     down: CancellationToken,
 }
 
@@ -120,7 +130,26 @@ impl Dashboard {
         let (door, places) = (token.map(Door::new), Places::new(OPEN_PAGES_MAX, OPEN_PAGES_MAX));
         let recorder = Arc::new(Recorder::default());
         let newest = Arc::new(Newest::new(recorder.clone()));
-        Self { desk, env, proxies, door, newest, recorder, places, bodies, down }
+        Self {
+            desk,
+            env,
+            proxies,
+            door,
+            newest,
+            recorder,
+            places,
+            bodies,
+            make_backup: None,
+            has_unconfirmed_backup: AtomicBool::new(false),
+            down,
+        }
+    }
+
+    /// Lets operators download the backups that `make` makes.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_backups(self, make: Box<MakeBackup>) -> Self {
+        Self { make_backup: Some(make), ..self }
     }
 
     /// Returns the task that records events and the charts' samples, also while no page is open.
@@ -152,7 +181,7 @@ impl Dashboard {
         // Whoever is to log in sees these.
         match path {
             "/login" if self.door.is_some() => return login(StatusCode::OK, ""),
-            "/login" => return answer::redirect("/#"),
+            "/login" => return answer::redirect("./#"),
             "/login.js" => {
                 return assets::asset(path, Bytes::from_static(LOGIN_SCRIPT)).answer(&parts.headers);
             }
@@ -176,6 +205,8 @@ impl Dashboard {
             "/api/live" => self.live(parts),
             "/api/history" => answer::json(StatusCode::OK, self.recorder.history(&*self.env)),
             "/api/invitations" => respond(setup::invitations(&*self.desk).await),
+            "/api/hosting" => respond(setup::hosting(&*self.desk)),
+            "/api/quotas" => respond(setup::quotas(&*self.desk)),
             "/api/forum" => respond(self.forum_by_id(parts)),
             "/api/forums" => self.forums(parts).await,
             "/api/sites" => self.sites(parts).await,
@@ -198,7 +229,7 @@ impl Dashboard {
             return refusal;
         }
         match path {
-            "/logout" => self.log_out(parts),
+            "/logout" => self.log_out(parts).await,
             "/api/forum" => self.forum(said.get("name").unwrap_or_default()),
             "/api/erasure" => {
                 match async { self.desk.erasure(orders::erasure(&parts.headers, form)?).await }.await {
@@ -207,11 +238,13 @@ impl Dashboard {
                 }
             }
             "/api/site" | "/api/archive" | "/api/archive/key" | "/api/invite" | "/api/revoke"
-            | "/api/mail" => {
+            | "/api/mail" | "/api/hosting" | "/api/password" | "/api/quota" => {
                 let outcome = setup::run_step(&*self.desk, path, &parts.headers, form).await;
                 self.newest.forget().await;
                 respond(outcome)
             }
+            "/api/backup" => self.backup(parts).await.unwrap_or_else(|no| orders::refused(&no)),
+            "/api/backup/received" => respond(self.confirm_backup(parts).await),
             "/api/peer/preview" => respond(self.preview(parts, form).await),
             "/api/peer" | "/api/plan" | "/api/move" | "/api/reverse" => {
                 match Order::read(path, &parts.headers, form) {
@@ -227,7 +260,10 @@ impl Dashboard {
     fn live(&self, parts: &Parts) -> Answer {
         let from = sender::address(&parts.headers, &parts.extensions, &self.proxies);
         let Some(place) = self.places.take(from) else { return answer::crowded() };
+        let desk = self.desk.clone();
+        let login = self.logins(parts).first().map(|(login, _)| *login);
         let events = self.newest.clone().follow(self.desk.clone(), place);
+        let events = events.take_while(move |_| ready(!login.is_some_and(|login| has_ended(&*desk, login))));
         answer::event_stream(events.take_until(self.down.clone().cancelled_owned()).boxed())
     }
 
@@ -235,6 +271,29 @@ impl Dashboard {
     async fn preview(&self, parts: &Parts, form: &[u8]) -> Result<Vec<u8>, Status> {
         let (peer, state) = orders::peer_state(&parts.headers, form)?;
         Ok(view::preview(&setup::service(&*self.desk)?.preview_peer_state(peer, state).await))
+    }
+
+    async fn backup(&self, parts: &Parts) -> Result<Answer, Status> {
+        orders::require_json(&parts.headers)?;
+        let make = self
+            .make_backup
+            .as_ref()
+            .ok_or_else(|| Status::not_found("this hub makes no backups for browsers"))?;
+        let file = make().await?;
+        self.has_unconfirmed_backup.store(file.is_verified, Ordering::Relaxed);
+        let mut answer = answer::with_body(StatusCode::OK, HeaderValue::from_static("application/x-tar"), "");
+        *answer.body_mut() = AnswerBody::coming(file.bytes, file.size);
+        Ok(answer)
+    }
+
+    /// A backup counts only now, because a proxy or a socket's buffer can take a file that never reaches the browser.
+    async fn confirm_backup(&self, parts: &Parts) -> Result<Vec<u8>, Status> {
+        orders::require_json(&parts.headers)?;
+        if self.has_unconfirmed_backup.swap(false, Ordering::Relaxed) {
+            setup::service(&*self.desk)?.note_backup().await?;
+            self.newest.forget().await;
+        }
+        Ok(b"{}".to_vec())
     }
 
     async fn carry_out(&self, order: Order) -> Answer {
@@ -251,10 +310,15 @@ impl Dashboard {
         }
     }
 
+    /// Returns the logins of the browser that asks, unless they have ended.
+    fn logins(&self, parts: &Parts) -> Vec<(Login, u64)> {
+        let all = self.door.iter().flat_map(|door| door.logins(&parts.headers, self.env.unix_seconds()));
+        all.filter(|(login, _)| !has_ended(&*self.desk, *login)).collect()
+    }
+
     /// Why whoever asks is told nothing; `None`: they are an operator.
     fn refusal(&self, parts: &Parts) -> Option<Answer> {
-        let now = self.env.unix_seconds();
-        if self.door.as_ref().is_some_and(|door| door.knows(&parts.headers, now)) {
+        if !self.logins(parts).is_empty() {
             return None;
         }
         let has_token = self.door.is_some();
@@ -286,9 +350,7 @@ impl Dashboard {
         // It may have been copied with the hubs' key behind it, as hubctl takes it.
         let token = GroupKey::split(typed.trim()).map_or("", |(token, _)| token);
         match (self.admits_with(parts, token), &self.door) {
-            (Ok(()), Some(door)) => {
-                go_home([door.cookie(authority(parts), self.env.unix_seconds(), is_secure(parts))])
-            }
+            (Ok(()), Some(door)) => self.let_in(door, parts),
             (Err(NoOperator::TooManyTries(seconds)), _) => too_many_tries(seconds),
             (Ok(()), None) | (Err(NoOperator::Stranger(_)), _) => {
                 login(StatusCode::UNAUTHORIZED, WRONG_TOKEN)
@@ -299,14 +361,22 @@ impl Dashboard {
     fn log_in_by_link(&self, parts: &Parts, code: &str) -> Answer {
         let (Some(door), Some(service)) = (&self.door, self.desk.setup()) else { return go_home([]) };
         let reason = match service.redeem_login_link(code) {
-            Ok(()) => {
-                return go_home([door.cookie(authority(parts), self.env.unix_seconds(), is_secure(parts))]);
-            }
+            Ok(()) => return self.let_in(door, parts),
+            Err(_) if !self.logins(parts).is_empty() => return go_home([]),
             Err(LinkError::Used) => "This login link has already been used.",
             Err(LinkError::Expired) => "This login link has expired.",
             Err(LinkError::Unknown) => "This login link has expired, or is incomplete.",
         };
         login(StatusCode::UNAUTHORIZED, &format!("{reason} Run <code>hubctl dashboard</code> for a new one."))
+    }
+
+    fn let_in(&self, door: &Door, parts: &Parts) -> Answer {
+        go_home([door.cookie(
+            self.desk.setup().map(|setup| setup.begin_login()).unwrap_or_default(),
+            authority(parts),
+            self.env.unix_seconds(),
+            base_url::is_https(parts, &self.proxies),
+        )])
     }
 
     /// Whether whoever sends this request would be an operator if they showed the token with it, as programs do.
@@ -319,9 +389,14 @@ impl Dashboard {
         self.desk.admits(&request)
     }
 
-    fn log_out(&self, parts: &Parts) -> Answer {
+    async fn log_out(&self, parts: &Parts) -> Answer {
+        if let Some(setup) = self.desk.setup() {
+            join_all(self.logins(parts).into_iter().map(|(login, until_s)| setup.end_login(login, until_s)))
+                .await;
+        }
         let now = self.env.unix_seconds();
-        let forgotten = |door: &Door| door.forget(&parts.headers, now, is_secure(parts));
+        let forgotten =
+            |door: &Door| door.forget(&parts.headers, now, base_url::is_https(parts, &self.proxies));
         go_home(self.door.as_ref().map(forgotten).unwrap_or_default())
     }
 
@@ -376,6 +451,10 @@ impl Dashboard {
     }
 }
 
+fn has_ended(desk: &dyn Desk, login: Login) -> bool {
+    desk.setup().is_some_and(|setup| setup.has_login_ended(login))
+}
+
 fn respond(outcome: Result<Vec<u8>, Status>) -> Answer {
     match outcome {
         Ok(json) => answer::json(StatusCode::OK, json),
@@ -386,10 +465,6 @@ fn respond(outcome: Result<Vec<u8>, Status>) -> Answer {
 /// By which host and port we were reached.
 fn authority(parts: &Parts) -> &str {
     base_url::authority(&parts.uri, &parts.headers).unwrap_or_default()
-}
-
-fn is_secure(parts: &Parts) -> bool {
-    parts.extensions.get::<OverTls>().is_some()
 }
 
 fn page(status: StatusCode, html: impl Into<Bytes>) -> Answer {
@@ -411,8 +486,7 @@ fn too_many_tries(seconds: u64) -> Answer {
 
 /// Leads to the page. `cookies`: what the browser is to keep, or to keep no longer.
 fn go_home(cookies: impl IntoIterator<Item = String>) -> Answer {
-    let mut answer = answer::redirect("/");
-    answer.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
+    let mut answer = answer::redirect("./");
     for mut cookie in cookies.into_iter().filter_map(|cookie| HeaderValue::from_str(&cookie).ok()) {
         cookie.set_sensitive(true);
         answer.headers_mut().append(SET_COOKIE, cookie);

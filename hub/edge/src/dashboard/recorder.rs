@@ -46,6 +46,7 @@ impl Recorder {
             let connected_peers = snapshot.status.connected_peers;
             let archive = setup.archive_copies();
             self.events.lock().observe(snapshot, archive.as_deref(), now_ms(&*env));
+            self.events.lock().observe_secrets(setup.uses_of_secrets(), now_ms(&*env));
             let pause = began.elapsed() * PAUSE_FACTOR;
 
             if read_at.elapsed() >= SAMPLE_INTERVAL {

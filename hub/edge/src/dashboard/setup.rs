@@ -46,6 +46,32 @@ struct MailForm {
     to: String,
 }
 
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct HostingForm {
+    serve: Serve,
+}
+
+#[derive(Deserialize, PartialEq)]
+#[serde(rename_all = "kebab-case")]
+enum Serve {
+    OwnSites,
+    Anybody,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct PasswordForm {
+    email: String,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct QuotaForm {
+    name: String,
+    value: u64,
+}
+
 pub fn service(desk: &dyn Desk) -> Result<&dyn Setup, Status> {
     desk.setup().ok_or_else(|| Status::not_found("this hub cannot be set up in a browser"))
 }
@@ -67,6 +93,16 @@ pub async fn run_step(
         "/api/invite" => invite(setup, parse(body)?).await?,
         "/api/revoke" => setup.revoke_invitation(parse::<RevokeForm>(body)?.code).await.map(done)?,
         "/api/mail" => setup.send_test_mail(parse::<MailForm>(body)?.to).await.map(done)?,
+        "/api/hosting" => {
+            setup.choose_hosting(parse::<HostingForm>(body)?.serve == Serve::Anybody).await.map(done)?
+        }
+        "/api/password" => {
+            json!({ "password": setup.reset_password(parse::<PasswordForm>(body)?.email).await? })
+        }
+        "/api/quota" => {
+            let QuotaForm { name, value } = parse(body)?;
+            setup.raise_quota(name, value).await.map(done)?
+        }
         _ => return Err(Status::not_found("there is no such step")),
     };
     Ok(view::json(&reply))
@@ -103,6 +139,26 @@ async fn invite(setup: &dyn Setup, form: InviteForm) -> Result<Value, Status> {
         "expires_at_ms": info.expires_at_ms,
         "is_local": names_only_this_machine(&made.code),
     }))
+}
+
+pub fn hosting(desk: &dyn Desk) -> Result<Vec<u8>, Status> {
+    Ok(view::json(&json!({ "serve": service(desk)?.hosting() })))
+}
+
+/// Lists the bounds that count things or bytes. Those of time, and the switches, are no quotas.
+pub fn quotas(desk: &dyn Desk) -> Result<Vec<u8>, Status> {
+    let describe = |info: v1::BoundInfo| {
+        json!({
+            "name": info.name,
+            "value": info.value,
+            "most": info.most,
+            "is_bytes": info.unit() == v1::BoundUnit::Bytes,
+            "means": info.means,
+        })
+    };
+    let is_quota = |info: &v1::BoundInfo| info.unit() != v1::BoundUnit::Ms && info.most > 1;
+    let quotas: Value = service(desk)?.quotas().into_iter().filter(is_quota).map(describe).collect();
+    Ok(view::json(&json!({ "quotas": quotas })))
 }
 
 /// Lists the invitations under the names that `hubctl invite list --json` uses.

@@ -66,13 +66,18 @@ pub async fn answer<S: Service<Request<Full<Bytes>>, Response = Response<Body>, 
     message: Bytes,
 ) -> Response<AnswerBody> {
     parts.extensions.insert(way);
-    let goes_on = matches!(parts.uri.path().rsplit('/').next(), Some("Watch" | "Follow"));
+    let goes_on = goes_on(parts.uri.path());
     let Ok(answer) = service.call(Request::from_parts(parts, Full::new(message))).await;
     if goes_on {
         return answer.map(AnswerBody::from);
     }
     let (head, body) = answer.into_parts();
     Response::from_parts(head, AnswerBody::called(body).await)
+}
+
+/// Returns whether the answer to a call of this path is a stream that lasts.
+pub(crate) fn goes_on(path: &str) -> bool {
+    matches!(path.rsplit('/').next(), Some("Watch" | "Follow"))
 }
 
 /// That to a call that is none.
@@ -97,6 +102,6 @@ pub fn unknown_service() -> Response<AnswerBody> {
     ))
 }
 
-fn refusal(status: Status) -> Response<AnswerBody> {
+pub(crate) fn refusal(status: Status) -> Response<AnswerBody> {
     status.into_http::<Body>().map(AnswerBody::from)
 }

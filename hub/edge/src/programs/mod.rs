@@ -6,7 +6,9 @@
 mod asked;
 mod door;
 mod events;
+mod followers;
 mod following;
+pub(crate) mod health;
 mod messages;
 pub mod reflection;
 mod service;
@@ -18,4 +20,6 @@ mod writes;
 
 pub use asked::{Way, accept_forum_key};
 pub use door::{Services, is_call, malformed, overloaded, unknown_service, unserved};
+pub(crate) use door::{answer, goes_on, refusal};
+pub(crate) use followers::{FOLLOWERS_MAX, Followers};
 pub use service::{ForumRpc, ForumServer};

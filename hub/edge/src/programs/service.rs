@@ -115,6 +115,20 @@ impl ForumRpc {
         done.await.map_err(|error| status::of_site(&error))
     }
 
+    /// What needs a role is checked by the caller's role in the site.
+    async fn settings<T: Sync>(
+        &self,
+        request: &Request<T>,
+        site: String,
+        change: v1::Settings,
+    ) -> Result<Response<v1::Settings>, Status> {
+        let caller = self.reader(request).await?;
+        let within = asked::within(request.metadata(), self.write_within);
+        let served =
+            sites::settings(&*self.forums, (site, change), caller.client(), &*self.env, within).await;
+        served.map(Response::new).map_err(|error| status::of_site(&error))
+    }
+
     /// The service, to be served.
     pub fn server(self) -> ForumServer {
         ForumServiceServer::new(self).max_decoding_message_size(REQUEST_BYTES_MAX)
@@ -153,6 +167,31 @@ impl SiteService for ForumRpc {
         let served =
             sites::serve(&*self.forums, request.into_inner(), caller.client(), &*self.env, within).await;
         served.map(Response::new).map_err(|error| status::of_site(&error))
+    }
+
+    async fn get_settings(
+        &self,
+        request: Request<v1::GetSettingsRequest>,
+    ) -> Result<Response<v1::Settings>, Status> {
+        self.settings(&request, request.get_ref().site.clone(), v1::Settings::default()).await
+    }
+
+    async fn update_settings(
+        &self,
+        request: Request<v1::UpdateSettingsRequest>,
+    ) -> Result<Response<v1::Settings>, Status> {
+        let v1::UpdateSettingsRequest { site, settings } = request.get_ref().clone();
+        self.settings(&request, site, settings.unwrap_or_default()).await
+    }
+
+    async fn get_appearance(
+        &self,
+        request: Request<v1::GetAppearanceRequest>,
+    ) -> Result<Response<v1::Appearance>, Status> {
+        let v1::GetAppearanceRequest { site, with_logo } = request.into_inner();
+        // All forums of a site look alike, and this name is in the site whether or not its forum exists.
+        let appearance = self.forums.appearance(format!("{site}/chat").as_bytes(), with_logo);
+        Ok(Response::new(appearance.unwrap_or_default()))
     }
 }
 

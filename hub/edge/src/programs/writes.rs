@@ -49,6 +49,9 @@ impl ForumRpc {
         let session = caller.session(&*self.env);
         let client = caller.as_writer(&session);
         let msg_id = if key.is_empty() { String::new() } else { fingerprint(&post) };
+        // A proof of work is for one message. Without a key of the sender's, the proof's seed keeps it from being used again.
+        let seed = client.proof.as_deref().and_then(|proof| Some(proof.split_once('.')?.0));
+        let key = if key.is_empty() { seed.unwrap_or_default() } else { key };
         let id = if key.is_empty() {
             request_id::unique(&*self.env)
         } else if session.given {

@@ -2,13 +2,15 @@
 
 use http::{Request, request::Parts};
 use hyper::body::Incoming;
+use loop_net::callers::CameFrom;
+use tonic_health::pb::health_server::HealthServer;
 
 use super::Edge;
 use crate::{
     answer::Answer,
     api::Api,
     body::BodyError,
-    programs::{self, Services, Way},
+    programs::{self, Services, Way, health::Readiness},
     readiness,
     shim::{self, Head},
     slots::Wanted,
@@ -24,12 +26,14 @@ impl Edge {
             };
         }
         // The request of another service may be a stream, whose end would never come.
-        if !programs::web::is_path(request.uri().path()) {
+        let is_health = programs::health::is_path(request.uri().path());
+        if !is_health && !programs::web::is_path(request.uri().path()) {
             return programs::unknown_service();
         }
-        if self.gateway.awaits_restore() {
+        if !is_health && self.gateway.awaits_restore() {
             return programs::unserved(&readiness::RESTORING);
         }
+        let is_grpc = programs::is_call(&request);
         let (parts, body) = request.into_parts();
         let way = match shim::head(&parts, &self.rules) {
             Ok(Head { base_url, pays, from, .. }) => Way { base_url, pays, from },
@@ -40,9 +44,26 @@ impl Edge {
             Err(BodyError::Crowded) => return programs::overloaded(),
             Err(error) => return programs::malformed(error),
         };
-        match self.slots.take(Wanted::of_program(parts.uri.path())) {
-            Some(_slot) => services.answer(parts, way, form.bytes.clone()).await,
-            None => programs::overloaded(),
+        if is_health {
+            let service = HealthServer::new(Readiness { is_ready: self.gateway.health().ready });
+            return programs::answer(service, parts, way, form.bytes.clone()).await;
+        }
+
+        // A proxy carries the calls of many programs, and opens another connection by itself.
+        let connection = parts.extensions.get::<CameFrom>().map(|CameFrom(from)| *from);
+        let lasts = is_grpc && programs::goes_on(parts.uri.path());
+        let own = connection.filter(|from| lasts && from.ip().to_canonical() == way.from);
+        let follower = match own.map(|connection| self.followers.enter(connection)).transpose() {
+            Ok(follower) => follower,
+            Err(status) => return programs::refusal(status),
+        };
+        let Some(_slot) = self.slots.take(Wanted::of_program(parts.uri.path())) else {
+            return programs::overloaded();
+        };
+        let answer = services.answer(parts, way, form.bytes.clone()).await;
+        match follower {
+            Some(follower) => follower.lasting_for(answer),
+            None => answer,
         }
     }
 

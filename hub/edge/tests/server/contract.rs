@@ -24,10 +24,14 @@ const SET_COOKIE: &str = "PHPSESSID=e9kk7qp45o5r85vr5bkrfr6ran; expires=Tue, 20 
 const COMMIT: &str = "/index.php?callback=jQuery1_2&action=ssshout&passcode=ajps_test&remoteapp=true\
 &ses=e9kk7qp45o5r85vr5bkrfr6ran&cs=21633478&typing=off&shout_id=&msg_id=1&message=Hello%0D%0A";
 
-/// The headers of the captured PHP answer that must be there, and no other of these names.
+/// The headers of the captured PHP answer that must be there, and no other of these names. Where PHP says nothing about
+/// caches, a hub forbids them.
 fn has_exactly(answer: &Response, wanted: &[(&str, &str)]) {
     for name in ["Content-Type", "Cache-Control", "Expires", "Pragma", "Last-Modified", "Set-Cookie"] {
-        let wanted: Vec<&str> = wanted.iter().filter(|(n, _)| *n == name).map(|(_, v)| *v).collect();
+        let mut wanted: Vec<&str> = wanted.iter().filter(|(n, _)| *n == name).map(|(_, v)| *v).collect();
+        if name == "Cache-Control" && wanted.is_empty() {
+            wanted.push("no-store");
+        }
         assert_eq!(answer.all(name), wanted, "{name}");
     }
     assert_eq!(answer.header("date"), Some("Sat, 21 Nov 2026 03:49:23 GMT"));
@@ -48,7 +52,7 @@ async fn each_endpoint_has_the_headers_php_sends() {
     };
 
     let read = get("/search-chat.php?callback=jQuery1_2&passcode=ajps_test", true).await;
-    has_exactly(&read, &[HTML, EXPIRES, ("Cache-Control", "private, no-transform"), PRAGMA]);
+    has_exactly(&read, &[HTML, EXPIRES, ("Cache-Control", "private, no-store, no-transform"), PRAGMA]);
     assert_eq!(read.text(), r#"jQuery1_2({"res":[],"ses":"e9kk7qp45o5r85vr5bkrfr6ran"})"#);
 
     let page = get("/search-secure.php?uniqueFeedbackId=ajps_test", true).await;
@@ -551,7 +555,10 @@ async fn load_balancers_are_told_whether_and_operators_why() {
     let (code, json) = asked("/readyz", "application/json").await;
     assert!(code == 503 && json.contains(r#""ready":false,"quorum":false"#), "{json}");
     let front = server.get("/").await;
-    assert!(!front.text().contains("127.0.0.1:8081") && front.text().contains("ajps_test"));
+    assert!(
+        !front.text().contains("127.0.0.1:8081")
+            && front.text().contains(loop_proto::sites::FRONT_PAGE_FORUM)
+    );
     server.stop().await;
 }
 

@@ -37,8 +37,9 @@ impl RowDecryptor {
     /// Decrypts a row in place, if that is needed and possible.
     pub fn decrypt(&self, row: &mut v1::MessageStored) -> RowForm {
         if encryption::is_encrypted(row) {
-            let decrypted = encryption::decrypt(self.key.as_ref(), row);
-            if let Some(key) = &self.key
+            let key = self.key.as_ref().and_then(|key| key.of_row(row));
+            let decrypted = encryption::decrypt(key, row);
+            if let Some(key) = key
                 && decrypted.is_ok()
                 && self.edited.is_superseded(row)
             {

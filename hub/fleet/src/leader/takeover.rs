@@ -10,6 +10,7 @@ use loop_hub_consensus::log::{IndexHistory, ProposeError};
 use loop_net::rtt::RTT_MAX;
 use loop_proto::{
     ids::{ForumEpoch, ForumId, PeerId, TaskId},
+    limits::ANCHOR_LAG_RECORDS,
     v1::{self, command},
 };
 use loop_raft_store::machine::{Forum, HubState, Replica};
@@ -30,6 +31,8 @@ const ABSENT_AFTER: Duration = Duration::from_millis(400);
 const MISSED_AFTER: Duration = Duration::from_millis(75);
 /// Records by which two replicas may differ and still be equally good: less than a heartbeat's time.
 const NEAR: u64 = 256;
+/// A busy anchor has applied more than its cursor says: one transaction is on its way to the disk while it gathers the next.
+const NEAR_FOR_ANCHORS: u64 = 2 * ANCHOR_LAG_RECORDS;
 /// Primaries moved in one step, so that the loss of a busy peer does not flood the log.
 const MOVES_MAX: usize = 256;
 /// Forums of either kind looked at in one step; the next one goes on behind them. Less than a millisecond's worth.
@@ -99,14 +102,14 @@ impl Takeover {
         let is_gone = |peer: &PeerId| away(peer) >= ABSENT_AFTER + watch.rtt(*peer) * 4 + patience.hub_rtt;
         let (gone, missed): (Vec<PeerId>, Vec<PeerId>) = missed.partition(is_gone);
         let mut moves = Vec::new();
-        self.of_gone_peers(state, &gone, |forum| moves.extend(succeed(forum, present)));
-        of_missed_peers(state, &missed, stuck_since, |forum| moves.extend(succeed(forum, present)));
+        self.of_gone_peers(state, &gone, |forum| moves.extend(succeed(state, forum, present)));
+        of_missed_peers(state, &missed, stuck_since, |forum| moves.extend(succeed(state, forum, present)));
         // A far primary has longer to answer.
         let looks = std::mem::take(&mut self.looks);
         self.stuck(state, stuck_since, |since, forum| {
             let rtt = present.peers.get(&forum.primary).map_or(Duration::ZERO, |at| at.rtt());
             if looks.older_than(patience.with_peer(rtt), present.at) >= Some(since.get()) {
-                moves.extend(succeed(forum, present));
+                moves.extend(succeed(state, forum, present));
             }
         });
         self.looks = looks;
@@ -171,7 +174,7 @@ pub(super) async fn after_election(
     cx.log.read(|state| {
         let missed: Vec<PeerId> =
             state.primaries().filter(|peer| !present.peers.contains_key(peer)).collect();
-        of_missed_peers(state, &missed, 0, |forum| moves.extend(succeed(forum, &present)));
+        of_missed_peers(state, &missed, 0, |forum| moves.extend(succeed(state, forum, &present)));
     });
     propose_all(cx, moves).await
 }
@@ -183,18 +186,19 @@ fn of_missed_peers(state: &HubState, missed: &[PeerId], after: u64, show: impl F
     waiting.filter(|forum| missed.contains(&forum.primary)).for_each(show);
 }
 
-fn succeed(forum: &Forum, present: &Present) -> Option<Move> {
-    Some(Move { forum: forum.id, to: successor(forum, present)?, epoch: forum.epoch })
+fn succeed(state: &HubState, forum: &Forum, present: &Present) -> Option<Move> {
+    Some(Move { forum: forum.id, to: successor(state, forum, present)?, epoch: forum.epoch })
 }
 
 /// A connected serving replica that is as far along the log as any, rather one whose copy is confirmed; not the present
 /// primary. Without a confirmed one, a replica that was replaced and has not been let go: it has followed the log, too.
-fn successor(forum: &Forum, present: &Present) -> Option<PeerId> {
+fn successor(state: &HubState, forum: &Forum, present: &Present) -> Option<PeerId> {
     let pick_of = |wanted: fn(&Replica) -> bool| {
         let others = forum.replicas.iter().filter(|replica| replica.peer != forum.primary && wanted(replica));
         let there =
             others.filter_map(|replica| Some((replica.peer, present.peers.get(&replica.peer)?.cursor())));
-        pick(forum.id, &there.collect::<Vec<_>>())
+        let is_anchor = |peer| state.peer(peer).is_some_and(|peer| peer.is_anchor());
+        pick(forum.id, &there.collect::<Vec<_>>(), is_anchor)
     };
     pick_of(Replica::is_confirmed)
         .or_else(|| pick_of(Replica::is_replaced))
@@ -203,11 +207,13 @@ fn successor(forum: &Forum, present: &Present) -> Option<PeerId> {
 
 /// One of those that are about as far as the furthest. The forums of a peer that is gone go to all of them in turn, not
 /// all to one.
-fn pick(forum: ForumId, candidates: &[(PeerId, u64)]) -> Option<PeerId> {
+fn pick(forum: ForumId, candidates: &[(PeerId, u64)], is_anchor: impl Fn(PeerId) -> bool) -> Option<PeerId> {
     let furthest = candidates.iter().map(|(_, cursor)| *cursor).max()?;
     let near: Vec<PeerId> = candidates
         .iter()
-        .filter(|(_, cursor)| cursor.saturating_add(NEAR) >= furthest)
+        .filter(|(peer, cursor)| {
+            cursor.saturating_add(if is_anchor(*peer) { NEAR_FOR_ANCHORS } else { NEAR }) >= furthest
+        })
         .map(|(peer, _)| *peer)
         .collect();
     near.get(forum.get() as usize % near.len().max(1)).copied()
@@ -315,12 +321,14 @@ mod tests {
 
     #[test]
     fn forums_of_a_peer_that_is_gone_go_to_all_that_are_near_and_to_nobody_far_behind() {
-        let candidates = [(peer(1), 10_000), (peer(2), 9_900), (peer(3), 1_000)];
-        let picked = |forum| pick(ForumId::new(forum).unwrap(), &candidates).unwrap();
+        let candidates =
+            [(peer(1), 10_000), (peer(2), 9_900), (peer(3), 6_000), (peer(4), 6_000), (peer(5), 1_000)];
+        let is_anchor = |candidate| candidate >= peer(4);
+        let picked = |forum| pick(ForumId::new(forum).unwrap(), &candidates, is_anchor).unwrap();
         let mut picked: Vec<PeerId> = (1..=10).map(picked).collect();
         picked.sort_unstable();
         picked.dedup();
-        assert_eq!(picked, [peer(1), peer(2)]);
-        assert_eq!(pick(ForumId::new(1).unwrap(), &[]), None);
+        assert_eq!(picked, [peer(1), peer(2), peer(4)]);
+        assert_eq!(pick(ForumId::new(1).unwrap(), &[], is_anchor), None);
     }
 }

@@ -13,10 +13,12 @@ use std::{
 use bytes::Bytes;
 use loop_net::rtt::{self, RTT_MAX, RttEstimator};
 use loop_net::{
+    direct_reads::DirectReads,
     queue::{Gone, Queue},
     signed::KEY_BYTES,
 };
 use loop_proto::{ids::PeerId, time::millis, v1};
+use metrics::counter;
 use parking_lot::Mutex;
 use tokio::{
     sync::{Notify, oneshot, watch},
@@ -364,8 +366,30 @@ impl PeerConnection {
         self.ask_rows(request)?.reply().await
     }
 
-    /// Asks for rows. The receiver fails when the connection ends.
-    fn ask_rows(self: &Arc<Self>, mut request: v1::RowsRequest) -> Result<PendingRows, Gone> {
+    /// Asks the hub's own anchor for a page, beside the stream. Returns `None` if the stream must be used.
+    pub(super) async fn rows_directly(
+        self: &Arc<Self>,
+        shortcut: &DirectReads,
+        request: &mut v1::RowsRequest,
+    ) -> Option<v1::RowsReply> {
+        let is_page = matches!(request.kind, Some(v1::rows_request::Kind::Forum(_)));
+        if !is_page || !self.is_anchor.load(Ordering::Relaxed) {
+            return None;
+        }
+        // The read counts towards the peer's load, and fails when the connection ends, as one on the stream does.
+        let pending = self.register(request).ok()?;
+        let mut reply = tokio::select! {
+            biased;
+            reply = shortcut.ask(self.run_id, request) => reply?,
+            _ = pending.reply() => return None,
+        };
+        self.add_key(&mut reply);
+        counter!("loop_rows_direct_total").increment(1);
+        Some(reply)
+    }
+
+    /// Gives a request its id, and counts it as unanswered.
+    fn register(self: &Arc<Self>, request: &mut v1::RowsRequest) -> Result<PendingRows, Gone> {
         let id = self.next_request.fetch_add(1, Ordering::Relaxed);
         request.id = id;
         // Signing a page and checking that would cost as much as reading it.
@@ -376,9 +400,12 @@ impl PeerConnection {
         self.unanswered.lock().insert(id, tx);
         let pending = PendingRows { connection: self.clone(), id, reply };
         // Whoever still holds a connection that has ended must not wait on it: its requests have failed already.
-        if *self.gone.borrow() {
-            return Err(Gone);
-        }
+        if *self.gone.borrow() { Err(Gone) } else { Ok(pending) }
+    }
+
+    /// Asks for rows. The receiver fails when the connection ends.
+    fn ask_rows(self: &Arc<Self>, mut request: v1::RowsRequest) -> Result<PendingRows, Gone> {
+        let pending = self.register(&mut request)?;
         if request.fence > self.sent.load(Ordering::Relaxed) {
             self.fence.fetch_max(request.fence, Ordering::Relaxed);
             self.wake.notify_one();
@@ -405,11 +432,16 @@ impl PeerConnection {
 
     /// The rows a peer was asked for; those that nobody waits for any more are dropped.
     pub fn replied(&self, mut reply: v1::RowsReply) {
-        if reply.signed.is_some() || !self.is_anchor.load(Ordering::Relaxed) {
-            reply.signed = self.with_key(reply.signed.take());
-        }
+        self.add_key(&mut reply);
         if let Some(tx) = self.unanswered.lock().remove(&reply.id) {
             let _ = tx.send(reply);
+        }
+    }
+
+    /// Only an anchor may leave its rows unsigned.
+    fn add_key(&self, reply: &mut v1::RowsReply) {
+        if reply.signed.is_some() || !self.is_anchor.load(Ordering::Relaxed) {
+            reply.signed = self.with_key(reply.signed.take());
         }
     }
 

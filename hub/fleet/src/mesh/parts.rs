@@ -62,10 +62,15 @@ impl Mesh {
         &self,
         peer: PeerId,
         at: &PeerLocation,
-        request: v1::RowsRequest,
+        mut request: v1::RowsRequest,
     ) -> Option<v1::RowsReply> {
         match at {
-            PeerLocation::Local(connection) => connection.rows(request).await.ok(),
+            PeerLocation::Local(connection) => {
+                match connection.rows_directly(&self.presence.direct_reads, &mut request).await {
+                    Some(reply) => Some(reply),
+                    None => connection.rows(request).await.ok(),
+                }
+            }
             PeerLocation::Remote { hub, .. } => self.links.ask_rows(*hub, peer.get(), request).await.ok(),
         }
     }

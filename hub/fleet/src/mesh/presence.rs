@@ -142,6 +142,9 @@ pub struct Presence {
     changed_anywhere: watch::Sender<u64>,
     /// This hub's anchor, and when its connection ended last.
     pub(super) anchor_left: Mutex<Option<(PeerId, Instant)>>,
+    /// The shortcut to this hub's anchor.
+    #[doc(hidden)]
+    pub direct_reads: loop_net::direct_reads::DirectReads,
     /// The peers that this hub has turned away lately.
     #[doc(hidden)]
     pub refused: super::refused::RefusedPeers,

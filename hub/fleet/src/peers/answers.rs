@@ -19,6 +19,7 @@ use sha2::{Digest, Sha256};
 use super::{
     completion::{Completion, complete},
     context::PeersContext,
+    plugin_texts,
     turn::out_of_turn,
 };
 use crate::{
@@ -114,6 +115,7 @@ pub(super) async fn take(
             }
         }
     }
+    let proposed = plugin_texts::changed(cx, connection.peer, &open, answer, &proposed).unwrap_or(proposed);
     if let Some(rejection) = out_of_turn(cx, connection.peer, forum, ForumEpoch(answer.epoch)).await {
         tell(connection, answer.task_id, answer.forum_id, Some(rejection));
         return Ok(());

@@ -36,7 +36,7 @@ pub(super) fn complete(
         return Completion::Unchanged;
     }
     let (group, oldest) = cx.log.read(|state| {
-        state.forum(forum).map_or((None, None), |forum| (forum.access.group_user, forum.oldest_open_task()))
+        state.forum(forum).map_or((None, None), |forum| (forum.group_user(), forum.oldest_open_task()))
     });
     let was_said = |message: &v1::MessageStored| cx.log.read(|state| state.was_said(forum, open.at, message));
     let is_hidden = matches!(fact, Kind::MessageHidden(_));

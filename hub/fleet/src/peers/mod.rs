@@ -18,6 +18,7 @@ mod mount;
 mod open_tasks;
 mod outgoing;
 mod partition;
+mod plugin_texts;
 mod reports;
 mod reviews;
 mod scrub_orders;

@@ -36,6 +36,8 @@ use crate::{
 
 /// Most looks at whether a peer should have another secret, in the time for which it keeps one: each answer is an entry of the log.
 const RENEWALS_MAX: u32 = 100_000;
+/// After a leak, the two steps of a renewal follow each other this soon.
+const SUSPECT_RENEWED_EVERY: Duration = Duration::from_secs(1);
 /// So many forums fit into a greeting. A peer saves the others as if the hubs had forgotten them.
 const REMEMBERED_MAX: usize = 100_000;
 /// An idle peer is told at once of so many records that are for others, or it would soon count as behind.
@@ -235,13 +237,16 @@ fn next_heartbeat(
 /// has, or it is not time yet to look, which is at `renews_at`.
 fn renewal(cx: &PeersContext, connection: &PeerConnection, renews_at: &mut Instant) -> Option<Bytes> {
     let (now, age) = (Instant::now(), cx.config.secret_age);
-    if now < *renews_at {
+    let is_suspect =
+        cx.log.read(|state| state.peer(connection.peer).is_some_and(|peer| state.has_suspect_secret(peer)));
+    let pause = if is_suspect { SUSPECT_RENEWED_EVERY.min(age / RENEWALS_MAX) } else { age / RENEWALS_MAX };
+    if now < *renews_at && *renews_at <= now + pause {
         return None;
     }
-    *renews_at = now + age / RENEWALS_MAX;
+    *renews_at = now + pause;
     let next = cx.log.read(|state| {
         let peer = state.peer(connection.peer).filter(|_| state.level() >= level::RENEWALS)?;
-        (peer.secret_age_ms(state.now()) > millis(age)).then_some(peer.next_secret)
+        (is_suspect || peer.secret_age_ms(state.now()) > millis(age)).then_some(peer.next_secret)
     })?;
     connection.asks_to_renew();
     Some(next.map(|hash| Bytes::copy_from_slice(&hash)).unwrap_or_default())

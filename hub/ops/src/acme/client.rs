@@ -100,7 +100,8 @@ async fn ask(
     };
     *request.uri_mut() = path.as_str().parse()?;
     request.headers_mut().insert(HOST, HeaderValue::from_str(authority.as_str())?);
-    let connection = web.dial(io, authority.host(), authority.port_u16().unwrap_or(443)).await?;
+    let connection =
+        web.dial(io, authority.host(), authority.port_u16().unwrap_or(443)).await.map_err(Web::explain)?;
     let mut server = WebServer::over(connection).await?;
     let (parts, body) = server.ask(request).await?.into_parts();
     let body = Limited::new(body, ANSWER_BYTES_MAX).collect().await?.to_bytes();

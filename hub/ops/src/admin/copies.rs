@@ -10,7 +10,7 @@ use loop_atomjump::encryption::MessageKey;
 use loop_hub_fleet::transfer::CopyStream;
 use loop_peer::backend::embedded::decrypt_checkpoint;
 use loop_proto::{
-    import_file::{CORRECT_HEADER, DECRYPTS_HEADER, VERIFIED_HEADER},
+    import_file::{CORRECT_HEADER, DECRYPTS_HEADER, VERIFIED_HEADER, WITH_FORMER_KEYS},
     v1,
 };
 use loop_raft_store::machine::{EncryptedRows, Forum};
@@ -31,7 +31,7 @@ pub(super) async fn copy(
     cx: &AdminContext,
     request: Request<v1::CopyForumRequest>,
 ) -> Result<Response<CopyStream>, Status> {
-    let client_decrypts = request.metadata().contains_key(DECRYPTS_HEADER);
+    let knows_former_keys = request.metadata().get(DECRYPTS_HEADER).map(|value| value == WITH_FORMER_KEYS);
     let wants_correction = request.metadata().contains_key(CORRECT_HEADER);
     let request = request.into_inner();
     let forum = forum_id(request.forum_id)?;
@@ -56,7 +56,9 @@ pub(super) async fn copy(
     });
     let check = expected.private_rows.clone();
     let may_change = may_have_ciphertext || wants_correction;
-    let key = expected.message_key.clone().filter(|_| may_change && !client_decrypts);
+    let client_decrypts =
+        |key: &MessageKey| knows_former_keys.is_some_and(|knows| knows || key.former().is_empty());
+    let key = expected.message_key.clone().filter(|key| may_change && !client_decrypts(key));
     let header = expected.header.clone();
 
     let mut chunks = expected.guard(chunks, key.is_some(), move |why| accuser.accuse(&why));

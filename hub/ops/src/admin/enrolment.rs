@@ -48,6 +48,11 @@ impl EnrolmentService for Enrolment {
         // The code may have been made at another hub a moment ago. What is not valid never reaches the log.
         let fresh = self.log.fresh(Instant::now() + PROPOSE_WITHIN).await;
         fresh.map_err(|stale| Status::unavailable(stale.to_string()))?;
+        if self.log.are_codes_suspect() {
+            return Err(Status::unavailable(
+                "the hubs are changing their secrets: ask for a new code in a minute",
+            ));
+        }
         let now = self.log.now();
         let (_, node_id) =
             self.log.read(|state| state.join_codes().hub_seat(&code, &hash, now)).map_err(refusal)?;

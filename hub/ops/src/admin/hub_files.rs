@@ -1,17 +1,15 @@
 //! Has every hub check its own snapshot and log, for `hubctl check`.
 
-use std::time::Duration;
-
 use futures::future::join_all;
 use loop_hub_consensus::raft::OWN_FILES;
-use loop_proto::v1::{self, hub_service_client::HubServiceClient};
+use loop_proto::{
+    problems::HUB_FILES_CHECKED_WITHIN,
+    v1::{self, hub_service_client::HubServiceClient},
+};
 use tokio::time::timeout;
 use tonic::Code;
 
 use super::context::AdminContext;
-
-/// A hub reads its files and writes them again within this time, unless its disk hangs. hubctl waits longer.
-const CHECKED_WITHIN: Duration = Duration::from_secs(100);
 
 /// What has come of asking one hub.
 enum Outcome {
@@ -23,7 +21,7 @@ enum Outcome {
 
 pub(super) async fn check(cx: &AdminContext) -> v1::CheckHubsReply {
     let hubs: Vec<u64> = cx.mesh.group.all().into_iter().map(|node| node.node_id).collect();
-    let outcomes = join_all(hubs.iter().map(|hub| timeout(CHECKED_WITHIN, ask(cx, *hub)))).await;
+    let outcomes = join_all(hubs.iter().map(|hub| timeout(HUB_FILES_CHECKED_WITHIN, ask(cx, *hub)))).await;
 
     let mut reply = v1::CheckHubsReply::default();
     for (hub, outcome) in hubs.into_iter().zip(outcomes) {

@@ -12,9 +12,9 @@ use loop_hub_fleet::integrity::Checker;
 use loop_proto::{
     ids::{ForumId, PeerId},
     uploads::UploadName,
-    v1::{self, command::Body},
+    v1::{self, command::Body, extension::Command},
 };
-use loop_raft_store::machine::{HubState, tombstones::UserTombstone};
+use loop_raft_store::machine::{HubState, level, tombstones::UserTombstone};
 use tokio::time::timeout;
 use tonic::Status;
 
@@ -40,13 +40,24 @@ pub(super) async fn exchange(
     let own = || cx.log.read(|state| state.message_key().cloned());
     if !request.adopt.is_empty() {
         let offered = parse(&request.adopt)?;
-        if own().is_some_and(|own| own != offered) {
-            let adopt = v1::extension::Command::AdoptMessageKey(request.adopt).into_body();
-            cx.log.propose(adopt, TRIED_FOR).await.map_err(|error| Status::unavailable(error.to_string()))?;
-            fresh(cx).await?;
+        if own().is_some_and(|own| own.as_bytes() != offered.as_bytes()) {
+            propose(cx, Command::AdoptMessageKey(request.adopt.clone())).await?;
+        }
+        let mut keys = request.former_keys;
+        keys.push(request.adopt);
+        let is_new = |key: &MessageKey| own().is_some_and(|own| own.namesake(key).is_none());
+        keys.retain(|key| MessageKey::from_bytes(key).is_some_and(|key| is_new(&key)));
+        if !keys.is_empty() && cx.log.read(HubState::level) >= level::ROTATION {
+            propose(cx, Command::AddFormerKeys(v1::AddFormerKeys { keys })).await?;
         }
     }
-    Ok(v1::MessageKeyReply { key: own().map(|key| key.as_bytes().to_vec().into()).unwrap_or_default() })
+    let mut keys = own().into_iter().flat_map(|key| key.all()).map(|key| key.as_bytes().to_vec().into());
+    Ok(v1::MessageKeyReply { key: keys.next().unwrap_or_default(), former_keys: keys.collect() })
+}
+
+async fn propose(cx: &AdminContext, command: Command) -> Result<(), Status> {
+    cx.log.propose(command, TRIED_FOR).await.map_err(|error| Status::unavailable(error.to_string()))?;
+    fresh(cx).await
 }
 
 /// Replaces the placeholders in one page of a forum with their originals.

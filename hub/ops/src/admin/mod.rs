@@ -5,6 +5,7 @@
 //! what to do next. Never sends a forum's name or a session id.
 
 mod accounts;
+mod adoption;
 mod anchors;
 mod archive;
 mod backups;
@@ -23,6 +24,7 @@ mod diagnosis;
 mod enrolment;
 mod evidence;
 mod guard;
+mod hosting;
 mod hub_files;
 mod import;
 mod invitations;
@@ -30,6 +32,7 @@ mod join_codes;
 mod limits;
 mod lists;
 mod login_links;
+mod logins;
 mod members;
 mod message_key;
 mod overview;
@@ -37,15 +40,20 @@ mod page;
 mod pass_on;
 mod people;
 mod plan;
+mod plugin_texts;
 mod preflight;
 mod projection;
 mod realtime;
 mod refusal;
 mod reminders;
+mod rotation;
 mod service;
 mod setup;
 mod sites;
 mod verify;
+
+#[doc(hidden)]
+pub use hosting::choose_at_start;
 mod waits_for;
 
 pub use archive::run_archive;

@@ -4,8 +4,8 @@
 use std::{collections::BTreeMap, ops::ControlFlow, time::Duration};
 
 use loop_proto::{ids::ForumId, v1};
-use loop_raft_store::machine::{Access, Account, Forum, HubState, sessions::PORTIONS};
-use tokio::{task::yield_now, time::Instant};
+use loop_raft_store::machine::{Access, Account, Forum, HubState};
+use tokio::{task::coop::consume_budget, time::Instant};
 use tonic::Status;
 
 use super::{accounts::address, context::AdminContext, lists::each_forum, page::page};
@@ -122,19 +122,16 @@ fn info(account: &Account, for_backup: bool) -> v1::AccountInfo {
 
 /// What they are called: the name given last in a session that is logged in.
 async fn add_names(cx: &AdminContext, found: &mut Found) {
-    let mut given_at: BTreeMap<u32, u64> = BTreeMap::new();
-    for portion in 0..PORTIONS {
+    for (user, account) in found {
         cx.log.read(|state| {
-            for session in state.logged_in(portion).filter(|session| !session.name.is_empty()) {
-                let Some(account) = found.get_mut(&session.user_id) else { continue };
-                let newest = given_at.entry(session.user_id).or_default();
-                if session.updated_at_s >= *newest {
-                    *newest = session.updated_at_s;
-                    account.name.clone_from(&session.name);
-                }
+            let named = state
+                .sessions_of_user(*user)
+                .filter(|session| !session.email.is_empty() && !session.name.is_empty());
+            if let Some(newest) = named.max_by_key(|session| session.updated_at_s) {
+                account.name.clone_from(&newest.name);
             }
         });
-        yield_now().await;
+        consume_budget().await;
     }
 }
 

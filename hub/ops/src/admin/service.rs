@@ -9,12 +9,12 @@ use loop_proto::v1::{
 use tonic::{Request, Response, Status, Streaming, service::Routes};
 
 use super::{
-    accounts, archive, backups, bounds,
+    accounts, adoption, archive, backups, bounds,
     changes::{self, caught_up},
     checks, clock, content,
     context::AdminContext,
     copies, devices, diagnosis, evidence, hub_files, import, invitations, join_codes, limits, lists, members,
-    message_key, people, plan, projection, realtime, reminders, sites, verify,
+    message_key, people, plan, plugin_texts, projection, realtime, reminders, rotation, sites, verify,
 };
 
 /// Serves operators.
@@ -58,7 +58,7 @@ dispatch! { |cx, call|
         diagnosis::diagnose(if call.get_ref().catch_up { caught_up(cx).await } else { cx }).await;
     accept_problem(AcceptProblemRequest) -> AcceptProblemReply = reminders::accept(cx, &call.get_ref().kind).await?;
     check_hubs(CheckHubsRequest) -> CheckHubsReply = hub_files::check(cx).await;
-    make_login_link(LoginLinkRequest) -> LoginLinkReply = cx.guard.login_links().make(&cx.io);
+    make_login_link(LoginLinkRequest) -> LoginLinkReply = caught_up(cx).await.make_login_link();
     list_peers(ListPeersRequest) -> ListPeersReply =
         v1::ListPeersReply { peers: lists::peers(caught_up(cx).await).await };
     list_tasks(ListTasksRequest) -> ListTasksReply =
@@ -88,6 +88,7 @@ dispatch! { |cx, call|
     list_accounts(ListAccountsRequest) -> ListAccountsReply =
         people::list(for_page(cx, call.get_ref().after == 0).await, call.into_inner()).await?;
     manage_site(SiteRequest) -> SiteReply = sites::manage(cx, call.into_inner()).await?;
+    manage_settings(UpdateSettingsRequest) -> Settings = sites::settings(cx, call.into_inner()).await?;
     list_site_entries(ListSiteEntriesRequest) -> SiteEntries =
         sites::entries(for_page(cx, call.get_ref().after.is_none()).await, call.into_inner())?;
     list_sessions(ListSessionsRequest) -> ListSessionsReply =
@@ -98,6 +99,15 @@ dispatch! { |cx, call|
     exchange_message_key(MessageKeyRequest) -> MessageKeyReply =
         message_key::exchange(cx, call.into_inner()).await?;
     decrypt_messages(DecryptRequest) -> DecryptReply = message_key::decrypt(cx, call.into_inner()).await?;
+    list_details(ListDetailsRequest) -> ListDetailsReply =
+        backups::details(for_page(cx, *call.get_ref() == Default::default()).await, call.into_inner());
+    restore_details(RestoreDetailsRequest) -> RestoreDetailsReply = import::details(cx, call.into_inner()).await?;
+    find_images(FindImagesRequest) -> FindImagesReply = adoption::find(cx, call.into_inner()).await?;
+    adopt_found_images(AdoptImages) -> AdoptImagesReply = adoption::adopt(cx, call.into_inner()).await?;
+    switch_plugin_texts(PluginTextsRequest) -> PluginTextsReply = plugin_texts::switch(cx, call.get_ref().allow).await?;
+    rotate(RotateRequest) -> RotateReply = rotation::rotate(cx, call.into_inner()).await?;
+    replace_hub_secrets(ReplaceHubSecretsRequest) -> ReplaceHubSecretsReply =
+        rotation::replace_hub_secrets(cx, call.into_inner()).await?;
     manage_archive(ArchiveRequest) -> ArchiveReply = archive::manage(cx, &call).await?;
     manage_devices(DevicesRequest) -> DevicesReply = devices::manage(cx, call.into_inner()).await?;
     list_held_back(ListHeldBackRequest) -> ListHeldBackReply = limits::list(cx, call.get_ref());

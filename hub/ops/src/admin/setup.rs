@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use loop_archive::RecoveryKey;
-use loop_hub_gateway::setup::{LinkError, NewSite, Reply, Setup};
+use loop_hub_gateway::setup::{LinkError, Login, NewSite, Reply, SecretUses, Setup};
 use loop_proto::{
     cluster_changes::Snapshot,
     v1::{self, archive_request, show_forum_request::Which, site_request},
@@ -14,10 +14,10 @@ use tokio::time::Instant;
 use tonic::{Code, Request, Status};
 
 use super::{
-    accounts, archive,
+    accounts, archive, backups, bounds,
     changes::{caught_up, fresh},
     context::AdminContext,
-    diagnosis, invitations, join_codes, lists, members, sites,
+    diagnosis, hosting, invitations, join_codes, lists, logins, members, rotation, sites,
 };
 
 const ACCOUNT_CREATED_WITHIN: Duration = Duration::from_secs(8);
@@ -26,7 +26,26 @@ const MOVES_MAX: u32 = 100;
 
 impl Setup for AdminContext {
     fn redeem_login_link(&self, code: &str) -> Result<(), LinkError> {
-        self.guard.login_links().redeem(code)
+        self.guard.login_links().redeem(code, logins::round(self))
+    }
+
+    fn begin_login(&self) -> Login {
+        logins::begin(self)
+    }
+
+    fn has_login_ended(&self, login: Login) -> bool {
+        logins::has_ended(self, login)
+    }
+
+    fn end_login(&self, login: Login, until_s: u64) -> BoxFuture<'_, ()> {
+        Box::pin(logins::end(self, login, until_s))
+    }
+
+    fn uses_of_secrets(&self) -> SecretUses {
+        self.log.read(|state| {
+            let v1::Disclosures { backups, recovery_keys } = state.secrets().disclosures.unwrap_or_default();
+            SecretUses { backups, recovery_keys, rotations: state.secrets().rotations }
+        })
     }
 
     fn diagnose(&self) -> BoxFuture<'_, v1::DiagnoseReply> {
@@ -70,7 +89,7 @@ impl Setup for AdminContext {
                 ));
             }
             let key = archive::recovery_key(self)?;
-            tracing::info!("an operator was shown the recovery key");
+            rotation::note_recovery_key_shown(self);
             Ok(key.expose())
         })
     }
@@ -110,6 +129,41 @@ impl Setup for AdminContext {
         Box::pin(
             async move { join_codes::revoke(self, v1::RevokeJoinCodeRequest { number }).await.map(drop) },
         )
+    }
+
+    fn hosting(&self) -> &'static str {
+        self.log.read(HubState::hosting).label()
+    }
+
+    fn choose_hosting(&self, is_open: bool) -> Reply<'_, ()> {
+        Box::pin(hosting::choose(self, is_open))
+    }
+
+    fn reset_password(&self, email: String) -> Reply<'_, String> {
+        Box::pin(async {
+            Ok(accounts::reset_password(self, v1::ResetPasswordRequest { email }).await?.password)
+        })
+    }
+
+    fn quotas(&self) -> Vec<v1::BoundInfo> {
+        bounds::list(self).bounds
+    }
+
+    fn raise_quota(&self, name: String, value: u64) -> Reply<'_, ()> {
+        Box::pin(async move {
+            fresh(self).await?;
+            if self.quotas().iter().any(|quota| quota.name == name && quota.value >= value) {
+                return Err(Status::invalid_argument(
+                    "the new value must be higher: only `hubctl bounds set` lowers a quota",
+                ));
+            }
+            let changes = vec![v1::BoundChange { name, value }];
+            bounds::change(self, v1::ChangeBoundsRequest { changes }).await.map(drop)
+        })
+    }
+
+    fn note_backup(&self) -> Reply<'_, ()> {
+        Box::pin(async { backups::note(self).await.map(drop) })
     }
 
     fn send_test_mail(&self, to: String) -> Reply<'_, ()> {

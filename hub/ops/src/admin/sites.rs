@@ -5,6 +5,7 @@ use std::{sync::Arc, time::Duration};
 use loop_proto::{import_file::ROWS_BYTES_MAX, sites::Scope, v1};
 use loop_raft_store::machine::{
     HubState,
+    backup_fates::{self, Fate},
     command::SITE_BATCH_MAX,
     level,
     sites::{Destination, Entry, Kind, Value},
@@ -22,6 +23,14 @@ pub(super) async fn manage(cx: &AdminContext, request: v1::SiteRequest) -> Resul
         return Ok(v1::SiteReply { scrub: Some(scrub(cx, asked).await?), ..Default::default() });
     }
     let served = cx.chat.site(request, Instant::now() + SERVED_WITHIN).await;
+    served.map_err(|error| Status::new(error.code(), error.to_string()))
+}
+
+pub(super) async fn settings(
+    cx: &AdminContext,
+    request: v1::UpdateSettingsRequest,
+) -> Result<v1::Settings, Status> {
+    let served = cx.chat.settings(request, Instant::now() + SERVED_WITHIN).await;
     served.map_err(|error| Status::new(error.code(), error.to_string()))
 }
 
@@ -113,15 +122,11 @@ pub(super) fn entries(
     let entries = cx.log.read(|state| {
         keys.iter()
             .chain(state.sites().after(after))
-            .filter(|entry| !matches!(entry.key.kind, Kind::Backups | Kind::Receipt))
-            // A restore must not bring back an invitation that was used since.
-            .filter(|entry| entry.key.kind != Kind::DeviceInvitation)
+            .filter(|entry| !matches!(backup_fates::of_entry(&entry.value), Fate::LeftOut(_)))
             // An earlier hubctl could not name these as the end of a page.
             .filter(|entry| is_faithful || !matches!(entry.key.kind, Kind::Invitation | Kind::AddressChange))
             .filter(|entry| is_faithful || !matches!(entry.value, Value::FormerSite(_) | Value::LinkKey(_)))
             .filter(|entry| entry.key.kind != Kind::Confinement || request.knows_confinement)
-            // A restored server must not mail or call anybody about what is long past.
-            .filter(|entry| !matches!(entry.key.kind, Kind::Notification | Kind::Delivery))
             .filter(|entry| request.level >= level::PUSH || !matches!(entry.value, Value::Push(_)))
             .filter(|entry| is_current || !matches!(entry.key.kind, Kind::Conversation | Kind::Contact))
             .take(SITE_BATCH_MAX)
@@ -133,13 +138,18 @@ pub(super) fn entries(
 }
 
 pub(super) fn outbox(cx: &AdminContext, state: &HubState) -> v1::OutboxStatus {
-    let mut status = v1::OutboxStatus { sends_mail: cx.chat.sends_mail(), ..Default::default() };
+    let mut status = v1::OutboxStatus {
+        sends_mail: cx.chat.sends_mail(),
+        for_mail: state.mail().asked().len() as u64,
+        ..Default::default()
+    };
     for (queue, length) in state.sites().queues() {
         match queue.to {
             Destination::Webhook(_) | Destination::Test(_) => status.for_webhooks += u64::from(length),
-            Destination::Mail(_) | Destination::Confirmation(_) | Destination::Alert(_) => {
-                status.for_mail += u64::from(length)
-            }
+            Destination::Mail(_)
+            | Destination::Confirmation(_)
+            | Destination::Alert(_)
+            | Destination::Subscriber(_) => status.for_mail += u64::from(length),
             _ => {}
         }
     }

@@ -151,7 +151,10 @@ impl Supervisor {
             let Some(at) = cx.mesh.presence.find(peer).filter(|at| at.can(v1::Capability::Archive)) else {
                 continue;
             };
+            let has_former_key =
+                state.secrets().former_archives.iter().any(|former| former.peer_id == peer.get());
             let is_outdated = copy.scrubbed_as_of_ms < scrubbed_as_of_ms(&state)
+                || has_former_key
                 || !state.peer(peer).is_some_and(Peer::stays);
             if !chosen.contains(&peer) {
                 let must_go = !state.has_archive() || is_outdated && cx.health.can_spare_archive_of(peer);
@@ -259,8 +262,14 @@ async fn note_copies(cx: &ArchiveContext) -> bool {
             copy.failure.is_empty(),
         )
     };
-    cx.log.read(|state| state.archive().copies.iter().map(gist).eq(copies.iter().map(gist)))
-        || cx.log.propose(Step::Copies(v1::ArchiveCopies { copies }), TRIED_FOR).await.is_ok()
+    let has_new_key = |former: &v1::FormerArchive| {
+        let mut current = copies.iter().filter(|copy| copy.condition() == ArchiveCondition::Current);
+        current.any(|copy| copy.peer_id == former.peer_id && copy.at_ms > former.since_ms)
+    };
+    cx.log.read(|state| {
+        state.archive().copies.iter().map(gist).eq(copies.iter().map(gist))
+            && !state.secrets().former_archives.iter().any(has_new_key)
+    }) || cx.log.propose(Step::Copies(v1::ArchiveCopies { copies }), TRIED_FOR).await.is_ok()
 }
 
 fn note_failure(cx: &ArchiveContext, peer: PeerId, condition: Option<ArchiveCondition>, failure: String) {

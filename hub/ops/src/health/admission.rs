@@ -169,7 +169,7 @@ impl Health {
                 let text = format!(
                     "a site has as many {what} as a site can have, so it takes no more: its owner must remove some (`hubctl site list`)"
                 );
-                Kind::QuotaFull.problem(text).about(what).with_remedy(Action::RaiseQuota, "hubctl site list")
+                Kind::QuotaFull.problem(text).about(what).with_remedy(Action::CheckLimits, "hubctl site list")
             }
             Obstacle::Limit(Limit::Other(code)) => Kind::Other.problem(format!(
                 "the log would reject a visitor's request with {code:?}: please report this as a bug"

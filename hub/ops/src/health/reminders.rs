@@ -1,11 +1,15 @@
-//! Reports what the operator might otherwise forget or miss: messages that cannot be decrypted, and that the server is new.
+//! Reports what the operator might otherwise forget or miss: messages that cannot be decrypted, what a rotation has left, and that the server is new.
 
 use std::time::Duration;
 
-use loop_proto::{problems::Kind, time::spelt, v1, words::counted};
+use loop_proto::{ids::PeerId, problems::Kind, time::spelt, v1, words::counted};
 use loop_raft_store::machine::HubState;
 
-use super::{encryption::first_of, findings::Report, seen::Health};
+use super::{
+    encryption::first_of,
+    findings::Report,
+    seen::{Beside, Health},
+};
 
 /// An operator who has started a server on the wrong folder has probably looked at its status by then.
 const NEW_FOR: Duration = Duration::from_secs(86_400);
@@ -13,7 +17,17 @@ const NEW_FOR: Duration = Duration::from_secs(86_400);
 impl Health {
     pub(super) fn add_reminders(&self, report: &mut Report) {
         report.add(self.log.read(unreadable_messages));
+        report.add(self.log.read(unfinished_rotation));
+        report.add(self.log.read(former_archives));
+        report.note(self.log.read(backup_without_key));
         report.note(self.new_server());
+        report.note(self.own_notes.get().into_iter().flat_map(|notes| notes()));
+    }
+
+    /// Has the status show what `notes` returns. A note is no problem, and changes no exit code.
+    #[doc(hidden)]
+    pub fn watch_notes(&self, notes: Beside) {
+        self.own_notes.get_or_init(|| notes);
     }
 
     /// Returns a sentence during the first day of a server that has begun without data.
@@ -31,6 +45,33 @@ impl Health {
             )
         })
     }
+}
+
+fn unfinished_rotation(state: &HubState) -> Option<v1::Problem> {
+    let text = "`hubctl rotate --all` has not finished, so leaked keys, passes and sessions still work. Unless it is running now, run it again";
+    state.secrets().is_unfinished.then(|| Kind::RotationUnfinished.problem(text.to_owned()))
+}
+
+fn former_archives(state: &HubState) -> Option<v1::Problem> {
+    let listed =
+        state.secrets().former_archives.iter().filter_map(|former| state.peer(PeerId::new(former.peer_id)?));
+    let names = Vec::from_iter(
+        listed.filter(|peer| !state.is_removed(peer.id)).map(|peer| format!("{} ({})", peer.id, peer.name)),
+    );
+    (!names.is_empty()).then(|| {
+        let names = names.join(", ");
+        let text = format!(
+            "the former recovery key still opens the archive on {names}. The hubs replace such a copy while its peer is connected. \
+             If a peer will not return, have its folder deleted, and run `hubctl peer remove`"
+        );
+        Kind::FormerKey.problem(text).about(names)
+    })
+}
+
+fn backup_without_key(state: &HubState) -> Option<String> {
+    (1..state.secrets().rotated_at_ms).contains(&state.sites().backups().verified_at_ms).then(|| {
+        "the last backup is from before `hubctl rotate`, so it lacks the key of newer private messages: make a new one".to_owned()
+    })
 }
 
 fn unreadable_messages(state: &HubState) -> Option<v1::Problem> {

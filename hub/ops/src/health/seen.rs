@@ -44,6 +44,8 @@ pub struct Health {
     /// This finds the problems of what the hub uses, as values.
     pub(super) services: OnceLock<Services>,
     pub(super) choosers: OnceLock<Choosers>,
+    /// These return notes about the configuration and the database, which only the hub's assembly knows.
+    pub(super) own_notes: OnceLock<Beside>,
     pub(super) sample_sites: Mutex<SampleSites>,
     pub(super) stalls: Mutex<Stalls>,
     /// These kinds and urgencies of problems have gauges.
@@ -121,6 +123,7 @@ impl Health {
             beside,
             services: OnceLock::new(),
             choosers: OnceLock::new(),
+            own_notes: OnceLock::new(),
             sample_sites: Mutex::default(),
             stalls: Mutex::default(),
             gauged_kinds: Mutex::default(),

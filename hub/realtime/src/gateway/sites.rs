@@ -84,6 +84,7 @@ impl Realtime {
         token: &str,
     ) -> Result<(), Refusal> {
         let address = sessions::address(client).ok_or_else(|| Refusal::unavailable("it has no address"))?;
+        let key_stamp = self.rules()?.key_stamp(site);
         let (user, name) = self.rules()?.sign_on(site, token, sessions::origin(client), address).await?;
         let person = Person::new(site, &name, user)?;
 
@@ -98,6 +99,7 @@ impl Realtime {
         state.sessions.set_named(id, true);
         state.members.identify(id, person.key);
         state.new_members.push(id);
+        state.key_stamps.insert(id, key_stamp);
         state.stale_sites.insert(site);
         self.changed(&mut state, Roster::Sites, Change::List);
         self.tell_all(state, &[id], &format!("{}{{\"sid\":\"{}\"}}", head('0', NAMESPACE), client.id));
@@ -107,6 +109,7 @@ impl Realtime {
     /// A connection is no member any more. Whether it was one.
     pub(super) fn remove_member(&self, state: &mut State, id: ConnectionId) -> bool {
         let change = state.members.leave(id);
+        state.key_stamps.remove(&id);
         if change != Change::Nothing {
             state.sessions.set_named(id, false);
             state.sessions.leave_site(id, Some(self.now()));
@@ -158,9 +161,16 @@ impl Realtime {
                     self.tell(id, &event_in(NAMESPACE, "error", &refusal.json()));
                     self.tell(id, &head('1', NAMESPACE));
                 }
+                // The client connects again by itself, and must then show a valid token.
+                Ok(()) if self.has_outdated_token(id, site) => sessions::close(&client),
                 _ => {}
             }
         }
+    }
+
+    fn has_outdated_token(&self, id: ConnectionId, site: Scope) -> bool {
+        let then = self.state.lock().key_stamps.get(&id).copied();
+        then.zip(self.rules().ok()).is_some_and(|(then, rules)| then != rules.key_stamp(site))
     }
 
     /// A member sends a message.

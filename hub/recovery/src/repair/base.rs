@@ -23,8 +23,10 @@ use super::{
     sites,
 };
 use crate::{
+    commands,
     config::RecoveryConfig,
     files,
+    image_notes::ImageNotes,
     plan::{Log, Plan},
     rebuild::anchor_of,
     report::{Report, listed},
@@ -34,6 +36,12 @@ use crate::{
 
 const NO_DATABASE: &str = "messages since then that no intact database has, and any password that their forums have \
                            got since: tell the owners of forums to check theirs";
+
+const AFTER_BACKUP: &str =
+    "if somebody else has this backup, run `hubctl rotate`, also if you have done so before";
+
+const ROTATED_AGAIN: &str = "the secrets were rotated after what could be read, so the key of private messages is replaced again. Sites may have \
+                             their former keys back: run `hubctl rotate` once more, and then make a new backup";
 
 const ONLY_IN_LOG: &str =
     "accounts, logins, forums' owners, held messages, reports, mail settings, volunteers and published files";
@@ -123,8 +131,16 @@ impl<'a> Sources<'a> {
         if plan == Plan::Keep {
             return Ok(base);
         }
+        let was_rotated = self.keys.have_replaced(&base.state);
         if base.restored.is_some() || base.state.message_key().is_none() {
             self.keys.hand_to(&mut base.state)?;
+        }
+        if was_rotated {
+            commands::rotate(&mut base.state)?;
+        }
+        self.keys.add_former_to(&mut base.state)?;
+        if was_rotated || base.restored.is_some() {
+            report.note(if was_rotated { ROTATED_AGAIN } else { AFTER_BACKUP }.to_owned());
         }
         report.lost(match since_ms {
             Some(ms) => format!("changes to {ONLY_IN_LOG} after {}", dates::utc(ms)),
@@ -225,7 +241,9 @@ impl<'a> Sources<'a> {
             changes: Changes::default(),
         };
         let changes = forward.run(later, notes, report)?;
-        let unknown_images = files::name_images(state, anchor, &changes.images, &stored.later_images)?;
+        let image_notes = ImageNotes::load(&self.config.hub.data_dir.join(ANCHOR_FOLDER));
+        let unknown_images =
+            files::name_images(state, anchor, &changes.images, &image_notes, &stored.later_images)?;
         let newest = self.notes.first();
         if absence == Absence::Deleted {
             files::drop_erased_images(state, anchor, &self.config.hub.data_dir.join(ANCHOR_FOLDER))?;

@@ -192,7 +192,9 @@ fn rebuild_anchor(
 ) -> Result<()> {
     let old = sources.config.hub.data_dir.join(ANCHOR_FOLDER);
     let Outcome { missing, uncertain, overruled, guessed, .. } = rebuild_database(sources, base, &old, new)?;
-    sources.keys.all.iter().try_for_each(|key| message_keys::remember(new, key))?;
+    // The file comes to list only keys that the server has had, with its present one first.
+    let mut keys = sources.keys.former.iter().chain(base.state.message_key());
+    keys.try_for_each(|key| message_keys::remember(new, key))?;
     // Only after an unbroken log do the other replicas keep their copies, which must then equal the anchor's.
     let is_log_whole = base.later.is_empty() && base.restored.is_none() && !base.must_skip_records;
     if is_log_whole

@@ -15,7 +15,7 @@ use loop_raft_store::machine::{
 };
 
 use crate::{
-    commands::{apply, remove_entry, store_entry},
+    commands::{apply, remove_entry, store_entry, store_extras},
     report::Report,
     site_notes::{KINDS, SiteNotes, is_noted, written},
 };
@@ -65,6 +65,9 @@ pub fn align(
             Err(_) if notes.forums.contains(&forum) && state.forum_by_key(forum).is_none() => {}
             Err(_) => refused += 1,
         }
+    }
+    for noted in &notes.extras {
+        refused += usize::from(store_extras(state, noted).is_err());
     }
     for guest in &notes.guests {
         let sessions = v1::StoreSessions { sessions: vec![guest.clone()] };

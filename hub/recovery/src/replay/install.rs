@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 use loop_archive::{Rebuilt, Verified, files_of, verify};
-use loop_hub_options::options::Options;
+use loop_hub_options::all_options::AllOptions;
 use loop_net::{io::Io, private_file};
 use loop_peer::identity::{Identity, PeerSecret};
 use loop_proto::{
@@ -98,15 +98,13 @@ impl Install<'_> {
     }
 
     fn write_settings(&self, report: &mut Report) -> Result<()> {
-        // The parser's message could quote a secret.
-        let shared: Options = toml::from_str(&self.settings.shared_options)
-            .ok()
+        let mut options = AllOptions::from_toml(&self.settings.shared_options)
             .context("the archive has options that this version does not know: install the version that the lost server ran")?;
-        let admin_token = shared
-            .admin_token
-            .clone()
-            .or_else(|| Some(self.config.hub.admin_token.as_ref()?.expose().to_owned()));
-        let options = Options { standalone: Some(true), await_restore: None, admin_token, ..shared };
+        options.standalone = Some(true);
+        options.await_restore = None;
+        if options.admin_token.is_none() {
+            options.admin_token = self.config.hub.admin_token.as_ref().map(|token| token.expose().to_owned());
+        }
         private_file::replace(
             &self.new.join(GROUP_FILE),
             format!("{HEADER}{}", options.to_toml()?).as_bytes(),

@@ -42,6 +42,19 @@ export const isLong = (text) => text.trimEnd().split('\n').reduce((sum, line) =>
 export const lengthOf = (text) => [...text].length;
 
 /**
+ * Returns the beginning of a long text, with a mark where it was cut. The cut is between two words if that costs only a few characters.
+ * @param {string} text
+ * @param {number} charactersMax
+ */
+export function shortened(text, charactersMax) {
+  const characters = [...text];
+  if (characters.length <= charactersMax) {
+    return text;
+  }
+  return `${characters.slice(0, charactersMax).join('').replace(/\s+\S{0,20}$/u, '')}…`;
+}
+
+/**
  * One line of CSV, in which no cell is a formula.
  * @param {string[]} values
  */

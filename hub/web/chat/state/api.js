@@ -1,6 +1,7 @@
 // Requests to the hub that served this page, and the session in which they are made.
 
 import { Signal } from '../core/signal.js';
+import { shortened } from '../core/text.js';
 import { field, page, text } from './page.js';
 import { keepStored, store, uniqueNumber } from './storage.js';
 
@@ -136,7 +137,7 @@ export function answerOf(status, body, header) {
     // A page in place of JSON comes from a network that wants a login.
     status: isOk && body.trim() && value === null ? 0 : status,
     value,
-    sentence: problem?.detail ?? (!isOk && type.startsWith('text/plain') ? body.trim().slice(0, 300) : ''),
+    sentence: problem?.detail ?? (!isOk && type.startsWith('text/plain') ? shortened(body.trim(), 300) : ''),
     waitSeconds: Number(header('retry-after')) || 0,
     reason: problem?.code ?? header('loop-reason') ?? '',
     challenge: header('loop-challenge') ?? '',
@@ -177,6 +178,13 @@ const callerHeaders = () => ({ 'loop-session': session(), ...(page.statedSite &&
  * @param {Parameters<typeof apiUrl>} target
  */
 export const read = (...target) => request(apiUrl(...target), { headers: callerHeaders() });
+
+/**
+ * Reads from the API about a whole site.
+ * @param {string} route
+ * @param {string} site
+ */
+export const readOfSite = (route, site) => request(`${API}${route}?${new URLSearchParams({ site })}`, { headers: { 'loop-session': session() } });
 
 /** What sharing has saved in this forum, for its owner. */
 export const readSavings = () => request(`assist/savings?${new URLSearchParams({ passcode: page.forum })}`, { headers: callerHeaders() });

@@ -18,6 +18,9 @@ import { personStore } from './storage.js';
 export const ownFrame = /** @type {HTMLElement & Handover | null} */ (window.frameElement);
 const described = ownFrame?.dataset ?? {};
 
+/** In the preview of the owners' page, the team sees the chat as visitors do. */
+export const isPreview = Boolean(ownFrame?.ownerDocument.querySelector('#chat[inert]'));
+
 export const inbox = {
   /** Its id; empty: the page is in no inbox. */
   conversation: described.conversation ?? '',

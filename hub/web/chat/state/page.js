@@ -15,6 +15,9 @@
 const variablesOf = (source) => JSON.parse(source.getElementById('page-variables')?.textContent ?? '');
 const variables = variablesOf(document);
 
+/** @type {{ color?: string, theme?: string, logo?: string, opens_at_s?: number }} This is `Appearance` of `sites.proto`. */
+export const appearance = JSON.parse(document.getElementById('appearance')?.textContent ?? '{}');
+
 export const form = /** @type {HTMLFormElement} */ (document.getElementById('shout-form'));
 
 /** The token of single sign-on, that of a link in a mail and a desk's pass stand behind the `#`, which no server sees. */

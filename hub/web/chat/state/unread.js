@@ -18,6 +18,8 @@ import { personStore } from './storage.js';
 let counted = /** @type {Place | null} */ (null);
 /** Unread messages above those that the timeline has room for. */
 let above = 0;
+/** The id of the last message whose date the hub has been asked for. */
+let lookedUp = 0;
 
 /** Earlier pages stored only the id, whose time the hub tells. The widget passes one too, for frames that get no storage. */
 function storedMarker() {
@@ -39,6 +41,37 @@ async function countAbove(marker) {
     unread.reader = value.reader;
     above = isAbove ? Math.max(0, value.count - unread.messages.length) : 0;
     unread.changed.emit();
+  }
+}
+
+/**
+ * Asks the hub for the date of the marker's message. If that message is gone, the marker goes by its id.
+ * @param {Place} marker
+ */
+async function lookUpDate(marker) {
+  lookedUp = marker.id;
+  const read = await feed.find(marker.id);
+  if (read !== undefined && unread.marker?.id === marker.id) {
+    unread.marker = { at: read?.at ?? -1, id: marker.id };
+    unread.store();
+    unread.update();
+  }
+}
+
+/** Moves the marker with its message, which gets an earlier date if it was written while the hubs' clocks were ahead. */
+function followDate() {
+  const { marker } = unread;
+  if (!marker) {
+    return;
+  }
+  const read = timeline.byId.get(marker.id);
+  // A newer message before the marker is the sign of a wrong date.
+  const seemsMisdated = () => timeline.messages.slice(0, timeline.indexAfter(marker)).some((one) => one.id > marker.id);
+  if (read && read.at < marker.at) {
+    unread.marker = { at: read.at, id: read.id };
+    unread.store();
+  } else if (!read && lookedUp !== marker.id && seemsMisdated()) {
+    lookUpDate(marker);
   }
 }
 
@@ -85,9 +118,12 @@ export const unread = {
       unread.marker = last ? { at: last.at, id: last.id } : before;
       unread.store();
     }
+    followDate();
     const place = unread.marker ?? START;
     unread.messages = timeline.messages.slice(timeline.indexAfter(place)).filter((one) => !account.wrote(one));
-    if (counted !== place && !feed.gap && feed.hasOlder && timeline.indexAfter(place) === 0) {
+    if (timeline.indexAfter(place) > 0) {
+      above = 0;
+    } else if (counted !== place && !feed.gap && feed.hasOlder) {
       countAbove(place);
     }
     unread.changed.emit();
@@ -105,7 +141,6 @@ export const unread = {
   markThrough(message) {
     if (message && !feed.gap && compare(message, unread.marker ?? START) > 0) {
       unread.marker = { at: message.at, id: message.id };
-      above = 0;
       unread.store();
       unread.update();
     }

@@ -17,9 +17,9 @@ import { attachments } from './attachments.js';
 import { offerColleague } from './colleagues.js';
 import { byId, inputById, isolated, isTouch, say } from './dom.js';
 import { excerptOf } from './list.js';
-import { closeMentions, mentionKey } from './mentions.js';
 import { nameOf } from './message.js';
 import { catchUp } from './reading.js';
+import { closeSuggestions, suggestionKey } from './suggestions.js';
 
 /**
  * @typedef {import('../state/drafts.js').Draft} Draft
@@ -133,7 +133,7 @@ async function saveEdit(edited) {
 }
 
 function commit() {
-  closeMentions();
+  closeSuggestions();
   rested();
   isQueued = hasSession && attachments.isBusy();
   if (!hasSession) {
@@ -260,8 +260,8 @@ entry.addEventListener('input', () => {
 });
 entry.addEventListener('keydown', (event) => {
   const own = event.key === 'ArrowUp' && !entry.value && timeline.messages.findLast(account.mayChange);
-  if (mentionKey(event)) {
-    // The list of names has taken it.
+  if (suggestionKey(event)) {
+    // The list of suggestions has taken it.
   } else if (event.key === 'Enter' && !event.shiftKey && (!(isTouch() || isInCodeBlock()) || event.ctrlKey || event.metaKey)) {
     commit();
   } else if (event.key === 'Escape' && (editing || replyTo)) {

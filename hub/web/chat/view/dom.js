@@ -78,7 +78,7 @@ export const stepOf = (key) => (Number(key === 'ArrowRight') - Number(key === 'A
 /**
  * @param {string} name
  * @param {string} type
- * @param {string} content
+ * @param {string | Blob} content
  */
 export function saveFile(name, type, content) {
   const href = URL.createObjectURL(new Blob([content], { type }));

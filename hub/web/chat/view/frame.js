@@ -2,8 +2,8 @@
 
 import { connection } from '../state/connection.js';
 import { inbox } from '../state/inbox.js';
-import { page, tellParent, text } from '../state/page.js';
-import { byId, isTouch } from './dom.js';
+import { appearance, page, tellParent, text } from '../state/page.js';
+import { byId, h, isTouch } from './dom.js';
 
 /** The `keyCode` of a key that belongs to an input method. Safari says no more than this of the Enter that confirms a word. */
 const INPUT_METHOD = 229;
@@ -24,18 +24,36 @@ function showConnection() {
   byId('status').textContent = state === 'connected' ? '' : text(state);
 }
 
+/** What the widget's line states comes before the site's appearance. The hub has chosen the first theme in the same way. */
+function showAppearance() {
+  const { classList, style, dataset } = document.documentElement;
+  const color = page.options.get('color') || appearance.color?.slice(1) || '';
+  if (/^[0-9a-f]{6}$/i.test(color) && CSS.supports('color: oklch(from red l c h)')) {
+    style.setProperty('--own', `#${color}`);
+    classList.add('coloured');
+  }
+  if (appearance.logo) {
+    // The chat's title says the same in words.
+    byId('heading').prepend(h('img', { id: 'logo', src: appearance.logo, alt: '' }));
+  }
+
+  // The widget says when the page around a chat that follows it turns light or dark.
+  window.addEventListener('message', ({ source, data }) => {
+    if (source === window.parent && ['light', 'dark'].includes(data?.backdrop)) {
+      dataset.theme = data.backdrop;
+    }
+  });
+}
+
 export function startFrame() {
-  const { classList, style } = document.documentElement;
-  const [color, widget] = [page.options.get('color') ?? '', page.options.get('widget')];
+  const { classList } = document.documentElement;
+  const widget = page.options.get('widget');
   // Around any other frame, the title is the embedding page's.
   classList.toggle('framed', page.isFramed && !widget);
   classList.toggle('inline', widget === 'inline');
   classList.toggle('keyed', page.options.has('cssFeedback'));
   document.body.classList.toggle('in-inbox', Boolean(inbox.conversation));
-  if (/^[0-9a-f]{6}$/i.test(color) && CSS.supports('color: oklch(from red l c h)')) {
-    style.setProperty('--own', `#${color}`);
-    classList.add('coloured');
-  }
+  showAppearance();
   byId('close').hidden = widget !== 'popup';
   byId('close').addEventListener('click', () => tellParent({ close: true }));
   showTitle(page.title);

@@ -1,6 +1,7 @@
 // Shows the timeline. Only messages near the view have an element, which lasts while its message is unchanged, so focus and selection stay.
 
 import { plainText } from '../core/format.js';
+import { shortened } from '../core/text.js';
 import { handleOf } from '../core/people.js';
 import { Signal } from '../core/signal.js';
 import { compare } from '../core/timeline.js';
@@ -44,7 +45,7 @@ let reach = REACH;
 let timer = 0;
 
 /** @param {Message} message */
-export const excerptOf = (message) => plainText(message.text, text('picture')).trim().slice(0, 200);
+export const excerptOf = (message) => shortened(plainText(message.text, text('picture')).trim(), 200);
 
 /** @type {Set<Element>} */
 const quotesInView = new Set();

@@ -1,12 +1,13 @@
 // What is unread: the line above it, the buttons that lead there, and what is read out. Also the way to older messages.
 
+import { plainText } from '../core/format.js';
 import { account } from '../state/account.js';
 import { feed, timeline } from '../state/feed.js';
 import { page, text } from '../state/page.js';
 import { noteSeen } from '../state/seen.js';
 import { unread } from '../state/unread.js';
 import { byId } from './dom.js';
-import { excerptOf, list } from './list.js';
+import { list } from './list.js';
 import { nameOf } from './message.js';
 import { scroll } from './scroll.js';
 
@@ -94,7 +95,7 @@ function update() {
 function announce() {
   if (unheard.length) {
     const [first] = unheard;
-    byId('news').textContent = unheard.length === 1 ? `${nameOf(first.author)}: ${excerptOf(first)}` : text('many-new', unheard.length);
+    byId('news').textContent = unheard.length === 1 ? `${nameOf(first.author)}: ${plainText(first.text, text('picture')).trim()}` : text('many-new', unheard.length);
   }
   announcer = unheard.length ? window.setTimeout(announce, ANNOUNCE_EVERY_MS) : 0;
   unheard = [];

@@ -1,6 +1,8 @@
 // What a site's support adds to the chat: a desk's greeting and away notice, a guest's name, and the address to which answers are mailed.
 
 import { account } from '../state/account.js';
+import { followHours, hours } from '../state/hours.js';
+import { isPreview } from '../state/inbox.js';
 import { outbox } from '../state/outbox.js';
 import { page, text } from '../state/page.js';
 import { site } from '../state/site.js';
@@ -48,6 +50,21 @@ function contactForm(id, more) {
   return { form, draw };
 }
 
+/** Returns the away notice. Outside the opening hours it says when the team is back, by the visitor's own clock. */
+function awayNotice() {
+  const { desk, mail, has_conversation: hasConversation } = site.status;
+  const notice = desk?.away_notice || text('desk-away');
+  if (!hours.opensAtS) {
+    return [notice];
+  }
+  // British and American visitors share a language, but not their way of telling the time.
+  const locale = navigator.languages.find((tag) => tag.split('-')[0] === page.language) ?? page.language;
+  const format = new Intl.DateTimeFormat(locale, { weekday: 'long', month: 'short', day: 'numeric', hour: 'numeric', minute: '2-digit' });
+  // Only somebody who has written can leave an address.
+  const offer = mail?.available && !hasConversation ? [h('p', {}, text('desk-mail-offer'))] : [];
+  return [h('b', {}, text('desk-back', format.format(1000 * hours.opensAtS))), notice, ...offer];
+}
+
 function drawDesk() {
   const { desk } = site.status;
   const [greeting, away] = [byId('greeting'), byId('away')];
@@ -57,8 +74,9 @@ function drawDesk() {
   greeting.hidden = !site.isAtDesk() && !isTeams;
   const inbox = h('a', { href: site.managePage(), target: '_blank', rel: 'noopener' }, text('manage-site'));
   const builtIn = site.isTextExposed() ? text('desk-greeting') : `${text('desk-greeting')} ${text('desk-private')}`;
-  greeting.replaceChildren(...(isTeams ? [`${text('desk-staff')} `, inbox] : [desk?.greeting || builtIn]));
-  Object.assign(away, { hidden: !site.isAtDesk() || !desk?.away, textContent: desk?.away_notice || text('desk-away') });
+  greeting.replaceChildren(...(isTeams && !isPreview ? [`${text('desk-staff')} `, inbox] : [desk?.greeting || builtIn]));
+  away.hidden = !site.isAtDesk() || !desk?.away;
+  away.replaceChildren(...awayNotice());
 }
 
 /** A desk asks a guest for a name, until a message has carried one. Nobody has to give it. */
@@ -93,7 +111,8 @@ export function startSupport() {
     personStore.set('contact-dismissed', dismissed);
     draw();
   }, text('close'));
-  let dismissed = personStore.get('contact-dismissed');
+  // Outside the opening hours, nobody waits for the answer, so the offer is made again.
+  let dismissed = hours.opensAtS ? false : personStore.get('contact-dismissed');
   const [bar, card] = [contactForm('contact-email', [dismiss]), contactForm('contact-setting', [])];
   byId('contact').append(bar.form);
   byId('contact-card').append(card.form);
@@ -113,4 +132,6 @@ export function startSupport() {
 
   site.changed.on(draw);
   account.changed.on(draw);
+  hours.changed.on(draw);
+  followHours();
 }

@@ -64,13 +64,13 @@ function showKey() {
 }
 
 onSubmit('archive-start', async () => {
-  const reply = await order('/api/archive/key', {});
+  const reply = await order('api/archive/key', {});
   recoveryKey = reply.recovery_key;
   showKey();
 });
 
 onSubmit('archive-confirm', async (form) => {
-  await order('/api/archive', { recovery_key: inputById('key-typed').value });
+  await order('api/archive', { recovery_key: inputById('key-typed').value });
   recoveryKey = '';
   form.reset();
 

@@ -1,8 +1,9 @@
-// Shows the copies of the archive, and the age of the last backup.
-import { byId } from '../../chat/view/dom.js';
+// Shows the copies of the archive, and the age of the last backup, and downloads a new one.
+import { byId, saveFile } from '../../chat/view/dom.js';
+import { order, orderFile } from '../api.js';
 import { nameOf } from '../state.js';
 import { fillTable } from '../table.js';
-import { setSentence, setText } from '../widgets.js';
+import { onSubmit, setSentence, setText } from '../widgets.js';
 import { dateAndTime, duration, size, withNames } from '../words.js';
 import { renderArchiveForm } from './archive-form.js';
 
@@ -33,6 +34,15 @@ function copyRow(copy, hasQuorum) {
   ];
   return { key: copy.peer, cells };
 }
+
+onSubmit('backup-form', async () => {
+  setText('backup-said', 'The hub is making the backup. Keep this page open …');
+  const file = await orderFile('api/backup').finally(() => setText('backup-said', ''));
+  const name = `loop-backup-${new Date().toISOString().slice(0, 'YYYY-MM-DD'.length)}.tar`;
+  saveFile(name, file.type, file);
+  setSentence('backup-said', `Your browser saves ${size(file.size)} as ${name}. To restore it, start a new hub with \`--await-restore\`, unpack the file, and run \`hubctl restore loop-backup\`.`);
+  await order('api/backup/received', {});
+});
 
 /** @type {import('../state.js').Screen} */
 export const backupScreen = {

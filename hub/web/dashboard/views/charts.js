@@ -30,7 +30,7 @@ export function chartsPoll(id, measures) {
   byId(id).append(...charts.map((chart) => chart.element));
   return new Poll({
     everyMs: 10_000,
-    load: () => ask('/api/history'),
+    load: () => ask('api/history'),
     show: (history) => charts.forEach((chart) => chart.update(history)),
   });
 }

@@ -19,7 +19,7 @@ let forum = null;
 
 const chosenPoll = new Poll({
   everyMs: 2000,
-  load: async () => (chosen === null ? { forums: [] } : ask(`/api/forum?id=${chosen}`)),
+  load: async () => (chosen === null ? { forums: [] } : ask(`api/forum?id=${chosen}`)),
   show(/** @type {ForumPage} */ page) {
     forum = page.forums[0] ?? null;
     changed();
@@ -32,7 +32,7 @@ const chosenPoll = new Poll({
 const offeredPoll = new Poll({
   everyMs: 10_000,
   pauseFactor: 50,
-  load: () => ask('/api/forums'),
+  load: () => ask('api/forums'),
   show(/** @type {ForumPage} */ page) {
     offered = page.forums.map((one) => one.forum);
     if (chosen === null && offered.length) chooseForum(offered[0]);

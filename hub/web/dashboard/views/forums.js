@@ -13,7 +13,7 @@ import { planPoll, renderMoves, renderPlan } from './moves.js';
 const MOVE_SETTLES_MS = 2000;
 
 /**
- * This holds either the parameters of `/api/forums`, or the `name` of one forum.
+ * This holds either the parameters of `api/forums`, or the `name` of one forum.
  * @type {Record<string, string>}
  */
 let filter = {};
@@ -33,7 +33,7 @@ const forumsPoll = new Poll({
   load() {
     const parameters = new URLSearchParams(filter);
     // A forum's name is a secret, so it never appears in an address.
-    return filter.name ? ask('/api/forum', { method: 'POST', body: parameters }) : ask(`/api/forums?${parameters}`);
+    return filter.name ? ask('api/forum', { method: 'POST', body: parameters }) : ask(`api/forums?${parameters}`);
   },
   show(found) {
     page = found;
@@ -81,7 +81,7 @@ function offerMove({ forum, replicas, joining }) {
   dialog.returnValue = '';
   dialog.onclose = () => {
     if (dialog.returnValue !== 'move') return;
-    orderMove('/api/move', { forum, from: Number(inputById('move-from').value), to: Number(inputById('move-to').value) });
+    orderMove('api/move', { forum, from: Number(inputById('move-from').value), to: Number(inputById('move-to').value) });
   };
   dialog.showModal();
 }
@@ -100,7 +100,7 @@ function forumRow(forum) {
     [
       { text: 'Watch', subject, run: () => location.assign(`#/overview?forum=${id}`) },
       { text: 'Move', subject, run: () => offerMove(forum) },
-      { text: 'Move back', subject, run: () => orderMove('/api/reverse', { forum: id }) },
+      { text: 'Move back', subject, run: () => orderMove('api/reverse', { forum: id }) },
     ],
   ];
   return { key: id, cells };

@@ -4,6 +4,7 @@ import { setText } from '../widgets.js';
 import { capitalized, count, duration, size } from '../words.js';
 import { ALL_MEASURES, chartsPoll } from './charts.js';
 import { renderMailForm } from './mail-form.js';
+import { quotasPoll, selectQuota } from './quota-form.js';
 
 /**
  * @typedef {import('../types.js').Duty} Duty
@@ -95,7 +96,8 @@ function describeSharing({ moved }) {
 
 /** @type {import('../state.js').Screen} */
 export const hubsScreen = {
-  polls: [chartsPoll('all-charts', ALL_MEASURES)],
+  polls: [chartsPoll('all-charts', ALL_MEASURES), quotasPoll],
+  enter: (query) => selectQuota(query.get('quota')),
   render(summary) {
     const { outbox } = summary;
     fillTable('hubs', summary.hubs.map((hub) => hubRow(hub, summary.answered_by)));

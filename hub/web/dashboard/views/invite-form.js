@@ -34,7 +34,7 @@ const isResultShown = () => document.getElementById('invite-progress') !== null;
 
 export const invitationsPoll = new Poll({
   everyMs: 10_000,
-  load: () => ask('/api/invitations'),
+  load: () => ask('api/invitations'),
   show(reply) {
     invitations = reply.invitations;
     setText('invitations-note', invitations.length ? '' : 'Nobody has been invited yet.');
@@ -89,7 +89,7 @@ function invitationRow(invitation) {
   const owner = isolated(invitation.owner || '–');
   const isOpen = invitation.state === 'good';
   const withdraw = () => attempt(async () => {
-    await order('/api/revoke', { code });
+    await order('api/revoke', { code });
     await invitationsPoll.refresh();
   });
   const cells = [
@@ -110,7 +110,7 @@ export function renderInvitations() {
 onSubmit('invite-form', async (form) => {
   const owner = inputById('invite-owner').value.trim();
   /** @type {import('../types.js').NewInvitation} */
-  const made = await order('/api/invite', {
+  const made = await order('api/invite', {
     owner,
     archive_only: inputById('invite-archive-only').checked,
     days: Number(inputById('invite-days').value),

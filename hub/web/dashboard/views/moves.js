@@ -22,7 +22,7 @@ let plan = null;
 export const planPoll = new Poll({
   everyMs: 10_000,
   pauseFactor: 50,
-  load: () => ask('/api/plan'),
+  load: () => ask('api/plan'),
   show(reply) {
     plan = reply;
     changed();
@@ -94,6 +94,6 @@ export function renderPlan({ peers }) {
 
 byId('carry-out').onclick = () => attempt(async () => {
   const steps = dueSteps().map(({ forum, what, peer, replaces }) => ({ forum, what, peer, replaces }));
-  await order('/api/plan', { steps });
+  await order('api/plan', { steps });
   await planPoll.refresh();
 });

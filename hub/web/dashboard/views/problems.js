@@ -25,27 +25,28 @@ const LINKS = {
   check_plan: { text: 'Show the planned moves', href: '#/forums' },
   check_erasures: { text: 'Show the erasures', href: '#/erasure' },
   check_archive: { text: 'Show the archive', href: '#/backup' },
-  back_up: { text: 'Show the last backup', href: '#/backup' },
+  back_up: { text: 'Download a backup', href: '#/backup' },
 };
 
 /**
- * @param {Problem['remedy']} remedy
+ * @param {Problem} problem
  * @returns {HTMLElement | null}
  */
-function controlFor(remedy) {
+function controlFor({ remedy, subject }) {
   if (!remedy) return null;
   if (remedy.action === 'resume_peer') {
-    const resume = () => attempt(() => order('/api/peer', { peer: remedy.peer, state: 'active' }));
+    const resume = () => attempt(() => order('api/peer', { peer: remedy.peer, state: 'active' }));
     return button('plain', resume, h('span', {}, ...textNodes(`Resume ${nameOf(remedy.peer)}`)));
   }
-  const link = LINKS[remedy.action];
+  const raise = { text: 'Raise the quota', href: `#/hubs?quota=${encodeURIComponent(subject)}` };
+  const link = remedy.action === 'raise_quota' ? raise : LINKS[remedy.action];
   return link ? h('a', { className: 'button plain', href: link.href }, link.text) : null;
 }
 
 /** @param {Problem} problem */
-function drawProblem({ text, remedy }) {
-  const control = controlFor(remedy);
-  return h('li', {}, ...sentence(text), ...(control ? [h('div', {}, control)] : []));
+function drawProblem(problem) {
+  const control = controlFor(problem);
+  return h('li', {}, ...sentence(problem.text), ...(control ? [h('div', {}, control)] : []));
 }
 
 /** @param {Summary} summary */

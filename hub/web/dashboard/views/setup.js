@@ -6,6 +6,7 @@ import { isRemembered } from '../memory.js';
 import { changed } from '../state.js';
 import { redraw, setText } from '../widgets.js';
 import { renderArchiveForm } from './archive-form.js';
+import { hosting, hostingPoll } from './hosting-form.js';
 import { renderInviteForm, waitingPoll } from './invite-form.js';
 import { renderMailForm } from './mail-form.js';
 import { newestSite, snippetOf } from './site-form.js';
@@ -17,7 +18,7 @@ let suggested = '';
 
 const sitesPoll = new Poll({
   everyMs: 10_000,
-  load: () => ask('/api/sites'),
+  load: () => ask('api/sites'),
   show(page) {
     sites = page.sites;
     changed();
@@ -37,7 +38,7 @@ function renderSteps(summary) {
 
   // A site that has forums is in use, whichever browser has copied its snippet.
   const isEmbedded = [site, ...sites ?? []].some((one) => one && (one.forums > 0 || isRemembered(`snippet-${one.id}`)));
-  const steps = stepsOf(summary, { snippet: isEmbedded, mail: isRemembered('mail') });
+  const steps = stepsOf(summary, { snippet: isEmbedded, mail: isRemembered('mail') }, !['', 'unchosen'].includes(hosting()));
   for (const { name, isDone } of steps) {
     byId(`step-${name}`).classList.toggle('done', isDone);
     setText(`step-${name}-state`, isDone ? 'Done' : '');
@@ -52,7 +53,7 @@ function renderSteps(summary) {
   byId('setup-finished').hidden = remaining.length > 0;
 
   // A finished step is never closed here, because it may show a password or an invitation.
-  if (sites && remaining.length && remaining[0].name !== suggested) {
+  if (sites && hosting() && remaining.length && remaining[0].name !== suggested) {
     suggested = remaining[0].name;
     openStep(suggested);
   }
@@ -60,7 +61,7 @@ function renderSteps(summary) {
 
 /** @type {import('../state.js').Screen} */
 export const setupScreen = {
-  polls: [sitesPoll, waitingPoll],
+  polls: [hostingPoll, sitesPoll, waitingPoll],
   enter: (query) => openStep(query.get('step')),
   render(summary) {
     renderSteps(summary);

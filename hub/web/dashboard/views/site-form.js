@@ -22,11 +22,29 @@ export function snippetOf(site) {
   ];
 }
 
+/**
+ * Returns a link to the owners' page, which gets the new owner's password from this window. No address or history has it that way.
+ * @param {string} address
+ * @param {{ email: string, password: string }} credentials
+ */
+function logInLink(address, credentials) {
+  const link = h('a', { className: 'button', href: address, target: '_blank' }, 'Open it as its owner');
+  link.onclick = (event) => {
+    event.preventDefault();
+    const opened = window.open(address);
+    const { origin } = new URL(address);
+    const isAsked = (/** @type {MessageEvent} */ message) => message.source === opened && message.data === 'loop-sites/welcome';
+    // `sites/handover.js` is the other side of this.
+    window.addEventListener('message', (message) => isAsked(message) && opened?.postMessage(credentials, origin));
+  };
+  return link;
+}
+
 onSubmit('site-form', async (form) => {
   const owner = inputById('site-owner').value.trim();
   const website = inputById('site-origin').value.trim();
   /** @type {{ site: Site, password: string | null }} */
-  const { site, password } = await order('/api/site', {
+  const { site, password } = await order('api/site', {
     name: inputById('site-name').value.trim(),
     owner,
     origin: website,
@@ -39,6 +57,7 @@ onSubmit('site-form', async (form) => {
   if (site.origins.length) content.push(h('p', {}, `Only these websites may show its chat: ${site.origins.join(', ')}.`));
   if (password) {
     content.push(copyField('Owner’s password', password), h('p', {}, 'Save this password or pass it on now. It is shown only once.'));
+    content.push(logInLink(`${address}#${site.id}/welcome`, { email: owner, password }));
   } else {
     content.push(h('p', {}, 'This address already had an account, whose password stays the same. Make sure that it is really the owner’s.'));
     content.push(h('p', {}, 'If they do not know the password, ', h('code', {}, 'hubctl account reset'), ' makes a new one.'));

@@ -5,6 +5,7 @@ import { publicUrl, state } from '../state.js';
 import { fillTable } from '../table.js';
 import { messageOf, setText } from '../widgets.js';
 import { isolated } from '../words.js';
+import { preparePasswordForm } from './password-form.js';
 import { newestSite, snippetOf } from './site-form.js';
 
 /** @typedef {import('../types.js').Site} Site */
@@ -35,7 +36,7 @@ function siteRow(site) {
 
 const sitesPoll = new Poll({
   everyMs: 10_000,
-  load: () => ask(`/api/sites?offset=${offsets.at(-1)}`),
+  load: () => ask(`api/sites?offset=${offsets.at(-1)}`),
   show(/** @type {{ sites: Site[], more: boolean }} */ { sites, more }) {
     fillTable('sites', sites.map(siteRow));
     setText('sites-note', sites.length ? '' : 'There are no sites yet.');
@@ -51,6 +52,7 @@ async function turnPage() {
   byId('sites').focus();
 }
 
+preparePasswordForm();
 byId('sites-next').onclick = () => {
   if (!offsets.includes(nextOffset)) offsets.push(nextOffset);
   turnPage();

@@ -36,7 +36,7 @@ async function isConfirmed(peer, state) {
   if (state === 'active') return true;
 
   /** @type {{ clauses: string[] }} */
-  const { clauses } = await order('/api/peer/preview', { peer, state });
+  const { clauses } = await order('api/peer/preview', { peer, state });
   if (state === 'paused' && !clauses.length) return true;
 
   const question = state === 'paused' ? `Pause ${nameOf(peer)}?` : `Move all forums from ${nameOf(peer)} to other machines?`;
@@ -50,7 +50,7 @@ async function isConfirmed(peer, state) {
  */
 function setPeerState(peer, state) {
   attempt(async () => {
-    if (await isConfirmed(peer, state)) await order('/api/peer', { peer, state });
+    if (await isConfirmed(peer, state)) await order('api/peer', { peer, state });
   });
 }
 

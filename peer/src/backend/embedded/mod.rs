@@ -30,12 +30,14 @@ use super::{
     AppliedRecord, Backend, BackendError, Digest, Executed, ForumPage, InstallError, Joining, Names,
     Progress, Scope, Work,
 };
+pub(crate) use checkpoint::NO_ROOM;
 pub use checkpoint::{
     ForHubs, ImportFailure, ImportOptions, ImportOutcome, ImportReport, Imported, LeftOut, People,
     TextEncoding, UnknownEncoding, WatchImport, decrypt_checkpoint, decrypt_checkpoint_file, read_checkpoint,
     read_checkpoint_with_users, read_directory,
 };
-pub(crate) use checkpoint::{NO_ROOM, export_rows};
+#[doc(hidden)]
+pub use checkpoint::{export_rows, set_checkpoint_lock};
 use directory::Directory;
 use forums::{ForumView, Forums};
 use joining::JoiningForums;
@@ -112,6 +114,11 @@ impl EmbeddedBackend {
             applying: Mutex::new(joining),
             recovery: Mutex::default(),
         })
+    }
+
+    /// Lets a busy writer wait for larger transactions, which hubs expect only of an anchor.
+    pub(crate) fn allow_gathering(&self) {
+        self.store.allow_gathering();
     }
 
     /// Puts everything applied so far on disk, where no thread does it: see [`WriteMode::WhenTold`].

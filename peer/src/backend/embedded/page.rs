@@ -17,17 +17,17 @@ const USUAL_MESSAGES: usize = 32;
 type Visit<'a> = &'a mut dyn FnMut(v1::MessageStored) -> bool;
 
 /// A page being filled.
-struct Filling {
+struct Filling<'a> {
     messages: Vec<v1::MessageStored>,
     limit: usize,
     bytes: usize,
     /// A message did not fit.
     is_full: bool,
     /// The overlay's messages that are still to come, in the page's order.
-    unwritten: Peekable<vec::IntoIter<v1::MessageStored>>,
+    unwritten: Peekable<vec::IntoIter<&'a v1::MessageStored>>,
 }
 
-impl Filling {
+impl Filling<'_> {
     /// Takes the next message. False: the page is full without it.
     fn take(&mut self, message: v1::MessageStored) -> bool {
         self.bytes = self.bytes.saturating_add(message.encoded_len());
@@ -40,8 +40,8 @@ impl Filling {
     }
 
     fn take_unwritten(&mut self, is_next: impl Fn(&v1::MessageStored) -> bool) {
-        while let Some(message) = self.unwritten.next_if(&is_next)
-            && self.take(message)
+        while let Some(message) = self.unwritten.next_if(|message| is_next(message))
+            && self.take(message.clone())
         {}
     }
 }
@@ -54,8 +54,8 @@ fn merge<R: Ord>(
     rank: impl Fn(&v1::MessageStored) -> Option<R>,
     read: impl FnOnce(usize, Visit<'_>) -> Result<ForumPage, BackendError>,
 ) -> Result<ForumPage, BackendError> {
-    let mut unwritten: Vec<_> = overlay.active().filter(|row| rank(row).is_some()).cloned().collect();
-    unwritten.sort_by_key(&rank);
+    let mut unwritten: Vec<_> = overlay.active().filter(|row| rank(row).is_some()).collect();
+    unwritten.sort_by_key(|row| rank(row));
     let unwritten = unwritten.into_iter().peekable();
     let messages = Vec::with_capacity(limit.min(USUAL_MESSAGES));
     let mut filling = Filling { messages, limit, bytes: 0, is_full: false, unwritten };

@@ -12,7 +12,7 @@ use loop_net::settings::{from_json, read_text};
 use mysql_async::{Error, Opts};
 use serde_json::{Map, Value, json};
 
-use super::database::Trouble;
+use super::{database::Trouble, texts};
 use crate::php_place::{DatabaseUrl, PhpPlace};
 
 const SETTINGS: &str = "config.json";
@@ -23,8 +23,8 @@ const TEXTS_AS_THEY_COME: &str = "messagesORIGINAL.json";
 const BEFORE: &str = "config/loop-peer.php";
 const BEFORE_SCRIPTS: &str = include_str!("../../../../vm/full/root/usr/share/loop-server/prepend.php");
 /// Said of an AtomJump that an earlier version has configured, or a later one.
-const OUTDATED: &str = "AtomJump was configured by another version of loop-peer. It works as before, but may send a mail that another \
-                        volunteer's server sends, too: run `loop-peer php install` again";
+const OUTDATED: &str = "AtomJump was configured by another version of loop-peer. It works as before, but its plugins may be unable to change \
+                        texts, and it may send a mail that another volunteer's server sends, too: run `loop-peer php install` again";
 /// Where PHP looks for settings of a folder.
 const OF_FOLDER: &str = ".user.ini";
 /// The setting that names what runs before each script, and how PHP is told one in a command.
@@ -94,10 +94,12 @@ fn copy(from: &Path, to: &Path) -> io::Result<()> {
 /// What the volunteer should know of the AtomJump in `folder`. Nothing if this process may not look there.
 pub fn outdated(folder: &Path) -> Option<&'static str> {
     let before = fs::read_to_string(folder.join(BEFORE)).ok()?;
-    (before != BEFORE_SCRIPTS).then_some(OUTDATED)
+    let has_script =
+        fs::read_to_string(folder.join(texts::SCRIPT)).is_ok_and(|script| script == texts::SOURCE);
+    (before != BEFORE_SCRIPTS || !has_script).then_some(OUTDATED)
 }
 
-/// Has PHP run ours before AtomJump's scripts, unless the volunteer has something run there already.
+/// Writes our scripts. PHP runs one of them before each of AtomJump's, unless the volunteer has something run there already.
 fn run_before_scripts(folder: &Path) -> io::Result<()> {
     let (before, settings) = (folder.join(BEFORE), folder.join(OF_FOLDER));
     let had = match read_text(&settings) {
@@ -110,7 +112,9 @@ fn run_before_scripts(folder: &Path) -> io::Result<()> {
     if !text.lines().any(|line| line.trim_start().starts_with(PREPENDS)) {
         text.insert_str(0, &format!("{PREPENDS} = \"{}\"\n", before.display()));
     }
-    for (file, text) in [(before, BEFORE_SCRIPTS), (settings, text.as_str())] {
+    for (file, text) in
+        [(before, BEFORE_SCRIPTS), (settings, text.as_str()), (folder.join(texts::SCRIPT), texts::SOURCE)]
+    {
         let is_new = !file.exists();
         fs::write(&file, text)?;
         // There is no secret in it, and the PHP must read it, whoever that is. Who may read the volunteer's own is theirs to say.

@@ -25,6 +25,7 @@ use super::{
     order::Order,
     request::{self, Question},
     task::{self, Outcome},
+    texts,
 };
 use crate::php_place::PhpPlace;
 
@@ -248,6 +249,11 @@ impl Server {
         if matches!(outcome, Some(Outcome::Done | Outcome::Hidden)) {
             self.note(None);
         }
+        if let (Some(Outcome::Done), Some(typed)) = (&outcome, &order.typed)
+            && let Some(text) = texts::changed(&self.php, &order.session, typed).await
+        {
+            outcome = Some(Outcome::Changed(text));
+        }
         // A session that cannot be ended now goes at the next start.
         let ended = vec![task::end_session(&order.session)];
         if outcome.is_none() || database::write(&mut conn, ended).await.is_ok() {
@@ -276,6 +282,7 @@ mod tests {
             session_data: String::new(),
             script: "index.php",
             form: String::new(),
+            typed: None,
         }
     }
 

@@ -9,7 +9,7 @@
 //! `atomjump::execute` prepares the answer to a task, because hubs accept no other text and markup. If
 //! something changes, the PHP is asked to do the same (`order.rs`), with the task's ids and time
 //! (`setup.rs`), and runs its plugins, notifications and mails. If a plugin hides the message, the answer
-//! says so. Does not know hubs or epochs.
+//! says so. If plugins change its text (`texts.rs`), the answer has that text beside the message. Does not know hubs or epochs.
 
 mod answered;
 mod check;
@@ -26,8 +26,9 @@ mod rows;
 mod setup;
 mod tables;
 mod task;
+mod texts;
 
-use std::{path::Path, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, path::Path, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use loop_atomjump::find::Sought;
@@ -35,6 +36,7 @@ use loop_proto::{
     ids::{ForumId, TaskId},
     v1::{self, MessageStatus, fact::Kind},
 };
+use parking_lot::Mutex;
 use tokio::sync::{oneshot, watch};
 
 use super::{
@@ -67,6 +69,8 @@ pub struct PhpBackend {
     /// `None`: nobody but this peer asks the PHP for anything.
     plugins: Option<Plugins>,
     follower: Follower,
+    /// The changed text of each forum's latest task waits here until its answer is made.
+    texts: Mutex<BTreeMap<ForumId, String>>,
 }
 
 impl PhpBackend {
@@ -94,7 +98,7 @@ impl PhpBackend {
         let follower = Follower::start(Answered::within(dir), Arc::clone(&store), Arc::clone(&database));
         let plugins = serves_plugins.then(|| Plugins::new(php.clone(), Arc::clone(&database)));
         let desk = Desk::new(php.clone(), database, patience);
-        Ok(Arc::new(Self { store, desk, plugins, follower }))
+        Ok(Arc::new(Self { store, desk, plugins, follower, texts: Mutex::default() }))
     }
 
     /// After the end, lets what was applied get into AtomJump's tables.
@@ -112,7 +116,7 @@ async fn is_installed(database: &Database) -> Result<bool, Trouble> {
 
 /// Where the PHP, or a plugin of it, has taken out of sight what its author had begun to type, the answer says so, as of a message that
 /// repeats another one. Of a new message the hubs take no such word, nor of a peer that their operator has not named, unless it is alone.
-fn with_outcome(mut executed: Executed, work: &Work, outcome: Outcome) -> Executed {
+fn with_outcome(mut executed: Executed, work: &Work, outcome: &Outcome) -> Executed {
     let hidden = match (outcome, executed.facts.first().and_then(|fact| fact.kind.as_ref())) {
         (Outcome::Hidden, Some(Kind::MessageStored(row)))
             if row.status() == MessageStatus::Final
@@ -158,8 +162,11 @@ impl Backend for PhpBackend {
             Some(order) => self.desk.outcome(order).ok_or(AT_IT)?,
             None => Outcome::Nothing,
         };
-        let executed = with_outcome(draft.executed, work, outcome);
+        let executed = with_outcome(draft.executed, work, &outcome);
         self.store.hold(work.forum, task, &executed.facts)?;
+        if let Outcome::Changed(text) = outcome {
+            self.texts.lock().insert(work.forum, text);
+        }
         Ok(executed)
     }
 
@@ -324,6 +331,10 @@ impl Backend for PhpBackend {
 
     fn may_hide(&self) -> bool {
         true
+    }
+
+    fn take_plugin_text(&self, forum: ForumId) -> Option<String> {
+        self.texts.lock().remove(&forum)
     }
 
     fn has_plugins(&self) -> bool {

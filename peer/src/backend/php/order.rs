@@ -6,7 +6,7 @@
 
 use std::fmt::Display;
 
-use loop_atomjump::{CHECKSUM, fake_ip};
+use loop_atomjump::{CHECKSUM, Message, fake_ip};
 use loop_proto::{
     ids::{ForumKey, SESSION_ID_MAX, TaskId},
     php_params::{Limits, Params},
@@ -14,7 +14,10 @@ use loop_proto::{
 };
 use percent_encoding::{NON_ALPHANUMERIC, percent_encode};
 
-use super::super::{Work, embedded::Draft};
+use super::{
+    super::{Work, embedded::Draft},
+    texts::Typed,
+};
 
 /// Half the width of AtomJump's column for names, bytes: where each character of a name needs a backslash, it has room for so many.
 const ESCAPED_NAME_BYTES_MAX: usize = 25;
@@ -44,6 +47,8 @@ pub struct Order {
     pub script: &'static str,
     /// What it is sent.
     pub form: String,
+    /// The text that plugins may change; `None`: the task finishes no message.
+    pub typed: Option<Typed>,
 }
 
 impl Order {
@@ -59,7 +64,15 @@ impl Order {
         if ForumKey::of_name(name).to_hex() != forum.passcode {
             return None;
         }
-        let (message, script, mut pairs) = match draft.executed.facts.first()?.kind.as_ref()? {
+        let fact = draft.executed.facts.first()?.kind.as_ref()?;
+        let typed = match fact {
+            Kind::MessageStored(row) if row.status() == MessageStatus::Final => Some(Typed {
+                text: Message::from_row(row).text.to_owned(),
+                base_url: request.base_url.clone(),
+            }),
+            _ => None,
+        };
+        let (message, script, mut pairs) = match fact {
             Kind::MessageStored(row) => {
                 (row.id, "index.php", shout(row, forum.group_user_id, draft.before.is_some(), &params))
             }
@@ -82,6 +95,7 @@ impl Order {
             script,
             form: encoded(&pairs),
             forum,
+            typed,
         })
     }
 }

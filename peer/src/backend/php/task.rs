@@ -13,10 +13,12 @@ use super::{
 };
 
 /// What the PHP has made of a task's message.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
     /// It is there to be seen, or, if it was to go, gone.
     Done,
+    /// It is there, and plugins have made this text of it.
+    Changed(String),
     /// It is there and out of sight.
     Hidden,
     /// The PHP has done nothing about it, or was not there.

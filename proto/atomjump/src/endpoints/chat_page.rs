@@ -35,8 +35,7 @@ pub fn answer(call: &Call, session: Session<'_>, view: &impl ReadView) -> Answer
     let forum_name = forum_name.unwrap_or_default();
     let forum = view.forum();
     let granted = forum.is_none_or(|forum| session.may_read(forum));
-    // Whoever has no group cannot be written to by those who do not know them.
-    let has_owners = forum.is_some_and(|forum| forum.group_user_id.is_some()) && view.has_subscribers();
+    let has_owners = call.has_owner || view.has_subscribers();
     let title = forum.map(|forum| forum.title.as_str()).unwrap_or_default();
     let owner_since = forum.map_or(request.now_s, |forum| forum.owner_since_s);
     let server = server_url(request);

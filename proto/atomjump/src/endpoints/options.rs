@@ -131,9 +131,18 @@ fn users(list: &str) -> BTreeSet<u32> {
 
 /// Whether the password is the one that a forum's row came with from AtomJump.
 pub fn is_imported_password(password: &str, row: &str) -> bool {
-    crate::normalize::password_forms(password)
-        .iter()
-        .any(|form| atomjumps_hash(form) == row.to_ascii_lowercase())
+    atomjumps_hashes(password).contains(&row.to_ascii_lowercase())
+}
+
+/// Returns each hash that AtomJump may have kept of this password. Some of its scripts escape a password for SQL before they hash it.
+#[doc(hidden)]
+pub fn atomjumps_hashes(password: &str) -> Vec<String> {
+    let escaped = |form: &str| form.replace('\\', "\\\\").replace('\'', "\\'").replace('"', "\\\"");
+    let forms = crate::normalize::password_forms(password);
+    let mut hashes: Vec<_> =
+        forms.iter().flat_map(|form| [atomjumps_hash(form), atomjumps_hash(&escaped(form))]).collect();
+    hashes.dedup();
+    hashes
 }
 
 /// What AtomJump keeps of a password.

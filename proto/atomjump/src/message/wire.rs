@@ -3,6 +3,7 @@
 use loop_proto::v1;
 
 use super::{Audience, Message, mentions::People};
+use crate::plugin_markup;
 
 impl Message<'_> {
     /// As the API has it, without what only the hubs know: roles and images.
@@ -11,7 +12,7 @@ impl Message<'_> {
             id: self.id,
             at: self.at_s,
             author: Some(self.author.to_wire()),
-            text: self.text.to_owned(),
+            text: self.text_or_pictures(),
             private: self.is_private(),
             to: if let Audience::User(user) = self.audience { Some(user) } else { None },
             reply_to: self.reply_to(),
@@ -20,5 +21,14 @@ impl Message<'_> {
             mentions: people.mentioned_in(self.text).cloned().collect(),
             images: Vec::new(),
         }
+    }
+
+    /// AtomJump stores no text for a message that is only a picture. Such a message gets the addresses in its markup.
+    fn text_or_pictures(&self) -> String {
+        if !self.text.trim().is_empty() {
+            return self.text.to_owned();
+        }
+        let pictures: Vec<_> = plugin_markup::pictures_in(self.markup).collect();
+        if pictures.is_empty() { self.text.to_owned() } else { pictures.join(" ") }
     }
 }

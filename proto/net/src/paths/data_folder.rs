@@ -52,6 +52,7 @@ pub const PEER: DataFolder = DataFolder {
         "hubs",
         "hubs-key",
         "sites",
+        "images",
         "missing-files",
         "content",
         "archive",

@@ -8,12 +8,13 @@ use std::{
 use clap::{
     Arg, Command, Parser,
     builder::{BoolishValueParser, PathBufValueParser, StringValueParser, TypedValueParser},
-    error::ErrorKind::{DisplayHelp, DisplayHelpOnMissingArgumentOrSubcommand},
+    error::ErrorKind::{DisplayHelp, DisplayHelpOnMissingArgumentOrSubcommand, InvalidValue},
 };
 
 use super::{
     size::parse_mib,
     value::{Kind, expand_home, is_mib, items, of_text, without_curly_quotes},
+    variables,
 };
 use crate::typography::unquote;
 
@@ -28,9 +29,14 @@ pub fn parse<P: Parser>(kept_empty: &[&str]) -> P {
     let arguments: Vec<OsString> = std::env::args_os().collect();
     let (parsed, warnings) =
         parse_from(&arguments, &process_variable, kept_empty).unwrap_or_else(|error| error.exit());
-    for warning in warnings {
+    let names = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
+    let program = P::command().get_name().to_owned();
+    for warning in warnings.into_iter().chain(variables::unknown(&P::command(), names)) {
         // A log that cannot be written is no reason to stop.
-        let _ = std::io::Write::write_all(&mut std::io::stderr(), format!("warning: {warning}\n").as_bytes());
+        let _ = std::io::Write::write_all(
+            &mut std::io::stderr(),
+            format!("{program}: warning: {warning}\n").as_bytes(),
+        );
     }
     parsed
 }
@@ -42,12 +48,19 @@ pub fn parse_from<P: Parser>(
     kept_empty: &[&str],
 ) -> Result<(P, Vec<String>), clap::Error> {
     let mut warnings = Vec::new();
+    let mut unreadable = Vec::new();
     let mut command = map_args(P::command(), &mut |arg| {
-        let raw = arg.get_env().and_then(variable);
-        with_variable(with_lenient_parser(arg), raw, kept_empty, &mut warnings)
+        let raw = variables::value_of(&arg, variable, &mut warnings)
+            .map_err(|why| unreadable.push((arg.get_id().clone(), why)));
+        with_variable(with_lenient_parser(arg), raw.unwrap_or_default(), kept_empty, &mut warnings)
     });
     match command.try_get_matches_from_mut(arguments) {
         Ok(matches) => {
+            // A flag overrides the file.
+            let is_needed = |id: &clap::Id| !matches.try_contains_id(id.as_str()).unwrap_or(false);
+            if let Some((_, why)) = unreadable.iter().find(|(id, _)| is_needed(id)) {
+                return Err(clap::Error::raw(InvalidValue, format!("{why}\n")));
+            }
             Ok((P::from_arg_matches(&matches).map_err(|error| error.format(&mut command))?, warnings))
         }
         // Only the unchanged command names the variables in its help.

@@ -44,11 +44,24 @@ impl SyntaxError {
 
 /// Reads TOML whose keys are the flags of `A`. An empty value is not set, unless its key is in `kept_empty`.
 pub fn from_toml<T: DeserializeOwned, A: Args>(text: &str, kept_empty: &[&str]) -> Result<T, SyntaxError> {
+    from_toml_except::<T, A>(text, kept_empty, &[])
+}
+
+/// Reads TOML like [`from_toml`], as if it lacked the keys in `skipped`.
+pub fn from_toml_except<T: DeserializeOwned, A: Args>(
+    text: &str,
+    kept_empty: &[&str],
+    skipped: &[&str],
+) -> Result<T, SyntaxError> {
     let text = if DeTable::parse(text).is_ok() { text.to_owned() } else { repair_toml(text) };
     let table = DeTable::parse(&text).map_err(|error| SyntaxError::of(&text, &error))?;
     let flags = A::augment_args(Command::new("settings"));
     let mut edits: Vec<(Range<usize>, String)> = Vec::new();
     for (key, value) in table.get_ref() {
+        if skipped.contains(&key.get_ref().as_ref()) {
+            edits.push((key.span().start..value.span().end, String::new()));
+            continue;
+        }
         let name = key.get_ref().replace('_', "-");
         let Some(arg) = flags.get_arguments().find(|arg| arg.get_long() == Some(&name)) else { continue };
         let Some(written) = as_text(value.get_ref(), &text[value.span()], Kind::of(arg)) else { continue };

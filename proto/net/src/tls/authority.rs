@@ -78,11 +78,20 @@ impl Authority {
         let own = own.signed_by(&pair, &*self.issuer)?;
         let mut chain: Vec<CertificateDer<'static>> = vec![own.into(), self.issuer.der().clone()];
         if let Some(before) = before {
-            let vouched = of_authority(self.key).signed_by(self.issuer.key(), &*before.issuer)?;
-            chain.push(vouched.into());
-            chain.push(before.issuer.der().clone());
+            chain.extend([self.vouched_by(before)?, before.issuer.der().clone()]);
         }
         Ok((chain, pair.into()))
+    }
+
+    /// Returns the certificates by which peers that know only a `revoked` authority learn of this one.
+    ///
+    /// Their order is the reverse of that in [`Self::issue`]. Peers tell by this that no hub has the revoked secret any more.
+    pub(super) fn succession(&self, revoked: &Self) -> Result<[CertificateDer<'static>; 2], rcgen::Error> {
+        Ok([revoked.issuer.der().clone(), self.vouched_by(revoked)?])
+    }
+
+    fn vouched_by(&self, former: &Self) -> Result<CertificateDer<'static>, rcgen::Error> {
+        Ok(of_authority(self.key).signed_by(self.issuer.key(), &*former.issuer)?.into())
     }
 }
 

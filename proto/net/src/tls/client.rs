@@ -232,16 +232,18 @@ impl Known {
         let authority = between.first()?;
         let key = key_of(authority).ok()?;
         let shown_as = |wanted: GroupKey| between.iter().find(|shown| key_of(shown) == Ok(wanted));
+        // Only an authority in this place may still be that of other hubs. One in any other place is revoked.
+        let is_in_use = |former: &GroupKey| between.get(2).is_some_and(|shown| key_of(shown) == Ok(*former));
         let mut keys = self.keys.lock();
         if key == keys.now {
-            keys.before = keys.before.filter(|before| shown_as(*before).is_some());
+            keys.before = keys.before.filter(is_in_use);
             return None;
         }
         let newest = shown_as(keys.now)?;
         if self.check(own, authority, &[]).is_err() || self.check(own, newest, between).is_err() {
             return None;
         }
-        *keys = Keys { now: key, before: Some(keys.now) };
+        *keys = Keys { now: key, before: Some(keys.now).filter(is_in_use) };
         Some(key)
     }
 }
@@ -322,5 +324,26 @@ mod tests {
             "anybody can copy that one"
         );
         assert!(!is_good(&chain[..1], Duration::ZERO));
+    }
+
+    #[test]
+    fn a_peer_follows_a_revoked_key_to_the_new_one_and_then_refuses_the_thief() {
+        let [oldest, old, new] =
+            ["the oldest", "the old", "the new"].map(|secret| Authority::of(&secret.to_owned().into()));
+        let (mut chain, _) = new.issue(None).unwrap();
+        chain.extend([&old, &oldest].into_iter().flat_map(|revoked| new.succession(revoked).unwrap()));
+
+        for leaked in [&oldest, &old] {
+            let algorithms = provider().signature_verification_algorithms;
+            let known = Known { keys: Mutex::new(Keys { now: leaked.key(), before: None }), algorithms };
+            let is_good = |shown: &[CertificateDer<'_>]| {
+                known
+                    .verify_server_cert(&shown[0], &shown[1..], &NAME.try_into().unwrap(), &[], ALWAYS)
+                    .is_ok()
+            };
+            assert!(is_good(&chain));
+            assert_eq!(known.follow(&chain), Some(new.key()));
+            assert!(is_good(&chain) && !is_good(&leaked.issue(None).unwrap().0));
+        }
     }
 }

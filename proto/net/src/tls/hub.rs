@@ -53,7 +53,21 @@ impl HubTls {
     /// With a new certificate of `authority`; `before`: what the authority was before the group's secret was changed.
     /// `plain_text`: for whom who comes it will do as well.
     pub fn new(authority: &Authority, before: Option<&Authority>, plain_text: PlainText) -> io::Result<Self> {
-        let (chain, key) = authority.issue(before).map_err(io::Error::other)?;
+        Self::succeeding(authority, before, &[], plain_text)
+    }
+
+    /// Does the same, and lets peers connect that know only one of the `revoked` authorities. No hub is accepted by those.
+    #[doc(hidden)]
+    pub fn succeeding(
+        authority: &Authority,
+        before: Option<&Authority>,
+        revoked: &[Authority],
+        plain_text: PlainText,
+    ) -> io::Result<Self> {
+        let (mut chain, key) = authority.issue(before).map_err(io::Error::other)?;
+        for revoked in revoked.iter().filter(|revoked| revoked.key() != authority.key()) {
+            chain.extend(authority.succession(revoked).map_err(io::Error::other)?);
+        }
         let own = CertifiedKey::from_der(chain, key, &provider()).map_err(io::Error::other)?;
         let own = Arc::new(SingleCertAndKey::from(own));
         let mut hubs = RootCertStore::empty();

@@ -21,6 +21,7 @@ mod plain_text;
 mod provider;
 mod self_made;
 mod server;
+mod trust;
 mod web;
 
 pub use authority::Authority;

@@ -1,39 +1,97 @@
 //! Dialling servers of others, which are known by their names and the authorities that this machine trusts.
 
-use std::{io, sync::Arc};
+use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 
 use rustls::{
-    ClientConfig, RootCertStore,
-    pki_types::{CertificateDer, ServerName},
+    ClientConfig,
+    client::danger::ServerCertVerifier,
+    pki_types::{CertificateDer, ServerName, UnixTime},
 };
+use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 
-use super::provider::{HTTP1, provider};
+use super::{
+    provider::{HTTP1, provider},
+    trust::{Trust, in_words},
+};
 use crate::io::{BoxedConnection, Io};
+
+/// A proxy that hangs must leave time for the direct way.
+const THROUGH_PROXY_WITHIN: Duration = Duration::from_secs(8);
 
 /// Dials them. Cheap to clone.
 #[derive(Clone)]
-pub struct Web(TlsConnector);
+pub struct Web {
+    connector: TlsConnector,
+    trust: Arc<Trust>,
+}
 
 impl Web {
     /// Knows those for which one of `authorities` vouches. Machines have some that cannot be read: these are left out.
     pub fn trusting(authorities: impl IntoIterator<Item = CertificateDer<'static>>) -> Self {
-        let mut known = RootCertStore::empty();
-        known.add_parsable_certificates(authorities);
+        let trust = Trust::new(authorities.into_iter().collect());
         let mut config = ClientConfig::builder_with_provider(provider())
             .with_safe_default_protocol_versions()
             .expect("the provider has what TLS needs")
-            .with_root_certificates(known)
+            .dangerous()
+            .with_custom_certificate_verifier(trust.clone())
             .with_no_client_auth();
         config.alpn_protocols = vec![HTTP1.to_vec()];
-        Self(TlsConnector::from(Arc::new(config)))
+        Self { connector: TlsConnector::from(Arc::new(config)), trust }
     }
 
     /// A connection to `host`, over which HTTP/1.1 is spoken.
     pub async fn dial(&self, io: &Io, host: &str, port: u16) -> io::Result<BoxedConnection> {
-        let name = host.trim_matches(['[', ']']).to_owned();
-        let name = ServerName::try_from(name).map_err(io::Error::other)?;
-        let plain = io.dial(format!("{host}:{port}")).await?;
-        Ok(Box::new(self.0.connect(name, plain).await?))
+        self.reach(io, host, &format!("{host}:{port}")).await
     }
+
+    /// Does the same at an address that the caller has checked. Not even a proxy resolves the name again, when it could lead elsewhere.
+    #[doc(hidden)]
+    pub async fn dial_at(&self, io: &Io, host: &str, address: SocketAddr) -> io::Result<BoxedConnection> {
+        self.reach(io, host, &address.to_string()).await.map_err(Self::explain)
+    }
+
+    /// Checks the certificates that `host` has shown in a handshake of another library. Its own is the first.
+    #[doc(hidden)]
+    pub fn check(&self, host: &str, chain: Vec<Vec<u8>>) -> io::Result<()> {
+        let chain = Vec::from_iter(chain.into_iter().map(CertificateDer::from));
+        let (own, others) = chain.split_first().ok_or_else(|| io::Error::other("it shows no certificate"))?;
+        let verified = self.trust.verify_server_cert(own, others, &name_of(host)?, &[], UnixTime::now());
+        verified.map(drop).map_err(|error| in_words(&error))
+    }
+
+    /// Tries the proxy, and then the direct way. Released hubs ignore a proxy, so some have one that does not reach their receivers.
+    async fn reach(&self, io: &Io, host: &str, authority: &str) -> io::Result<BoxedConnection> {
+        let directly = async || self.handshake(host, io.dial(authority.to_owned()).await?).await;
+        let Some(proxy) = io.outgoing_proxy().filter(|proxy| proxy.serves(host)) else {
+            return directly().await;
+        };
+
+        let tunnelled = async {
+            let tunnel = proxy.tunnel(io.dial(proxy.to_string()).await?, authority).await?;
+            self.handshake(host, Box::new(tunnel)).await
+        };
+        let why = match timeout(THROUGH_PROXY_WITHIN, tunnelled).await.unwrap_or_else(|late| Err(late.into()))
+        {
+            Ok(connection) => return Ok(connection),
+            Err(why) => Self::explain(why),
+        };
+        directly().await.map_err(|error| {
+            io::Error::other(format!("through the proxy: {why}; without it: {}", Self::explain(error)))
+        })
+    }
+
+    async fn handshake(&self, host: &str, plain: BoxedConnection) -> io::Result<BoxedConnection> {
+        Ok(Box::new(self.connector.connect(name_of(host)?, plain).await?))
+    }
+
+    /// Turns an error of [`Self::dial`] into a sentence. That function returns rustls's own errors, because programs match on them.
+    #[doc(hidden)]
+    pub fn explain(error: io::Error) -> io::Error {
+        error.get_ref().and_then(|inner| inner.downcast_ref()).map(in_words).unwrap_or(error)
+    }
+}
+
+fn name_of(host: &str) -> io::Result<ServerName<'static>> {
+    ServerName::try_from(host.trim_matches(['[', ']']).to_owned()).map_err(io::Error::other)
 }

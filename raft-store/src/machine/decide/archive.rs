@@ -13,6 +13,7 @@ use super::{
     decision::{Decided, Decision, next_record},
     join_codes::not_good,
     replica_set::ReplicaSetChange,
+    secrets,
 };
 
 pub(super) fn decide(state: &HubState, step: Step) -> Decided {
@@ -29,7 +30,8 @@ pub(super) fn decide(state: &HubState, step: Step) -> Decided {
             archive.only_codes.push(number);
         }
     }
-    Ok(Decision::done(vec![Change::SiteEntryStored(entry(archive))]))
+    let former_keys = secrets::after_archive_change(state, &archive);
+    Ok(Decision::done(former_keys.into_iter().chain([Change::SiteEntryStored(entry(archive))]).collect()))
 }
 
 /// Notes whether a new peer is archive-only. It may have got the id of one that was.

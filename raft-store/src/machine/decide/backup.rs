@@ -82,10 +82,12 @@ pub(super) fn decide(state: &HubState, step: BackupStep) -> Decided {
     }
 }
 
-/// A new server goes on with a backup's key, so that old backups can decrypt what its peers will store. Any other keeps its own.
+/// A new server goes on with a backup's key, so that old backups can decrypt what its peers will store. Any other keeps its own,
+/// and so does one that has rotated, because the backup may have leaked.
 pub(super) fn adopt_message_key(state: &HubState, key: &[u8]) -> Decided {
     let key = MessageKey::from_bytes(key).ok_or_else(|| rejection(v1::RejectionCode::Malformed, 0, 0))?;
-    let changes = if state.has_ciphertext() { Vec::new() } else { vec![Change::MessageKeyAdopted(key)] };
+    let keeps_own = state.has_ciphertext() || state.secrets.rotations > 0;
+    let changes = if keeps_own { Vec::new() } else { vec![Change::MessageKeySet(key)] };
     Ok(Decision::done(changes))
 }
 

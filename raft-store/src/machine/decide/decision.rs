@@ -91,9 +91,13 @@ pub(super) fn next_user(state: &HubState) -> Result<u32, v1::Rejection> {
     u32::try_from(state.next_user).map_err(|_| exhausted())
 }
 
+pub(super) fn malformed() -> v1::Rejection {
+    rejection(RejectionCode::Malformed, 0, 0)
+}
+
 /// An id that names one command was used for another.
 pub(super) fn other_command() -> v1::Rejection {
-    rejection(RejectionCode::Malformed, 0, 0)
+    malformed()
 }
 
 pub(super) fn full(bound: u64) -> v1::Rejection {

@@ -124,8 +124,7 @@ impl HubState {
         if self.has_room_in(site, kind, bytes) {
             return Ok(());
         }
-        let ((count, used), (count_max, bytes_max)) = (self.sites.usage(site, kind), kind.limits());
-        Err(if count < count_max && used + bytes <= bytes_max { SITES_QUOTA } else { Limit::OfSite(what) })
+        Err(if self.is_within_own_limits(site, kind, bytes) { SITES_QUOTA } else { Limit::OfSite(what) })
     }
 
     /// Checks whether a new visitor could store an image whose two files have so many bytes each.

@@ -9,25 +9,31 @@ use super::{
     super::{
         accounts::Account,
         evolve::Change,
+        level,
         mail::{ASKED_MAX, AskMail, AskedMail, ClaimMail, MailStep},
         state::HubState,
     },
     decision::{Decided, Decision, full, rejection},
 };
 
-/// Asked again, it is as it was: one is on its way.
-pub(super) fn ask(state: &HubState, mail: AskMail) -> Decided {
+/// At most one mail of a kind waits for an account.
+pub(super) fn ask(state: &HubState, proposal: RequestId, mail: AskMail) -> Decided {
     if state.accounts.by_key(&mail.account).is_none() {
         return Err(no_such_account());
     }
-    if state.mail.is_asked(&mail) {
-        return Ok(Decision::done(Vec::new()));
-    }
-    if state.mail.asked().len() >= ASKED_MAX {
-        return Err(full(ASKED_MAX as u64));
+    let mut changes = Vec::new();
+    match state.mail.number_of(&mail) {
+        Some(_) if state.level < level::RENEWED_MAIL => return Ok(Decision::done(changes)),
+        // The earlier one may be on its way at this moment, with an address that has been corrected since. So the new one replaces it.
+        Some(earlier) => {
+            changes.push(Change::MailStepped(MailStep::Claimed(ClaimMail::Asked(earlier), proposal)))
+        }
+        None if state.mail.asked().len() >= ASKED_MAX => return Err(full(ASKED_MAX as u64)),
+        None => {}
     }
     let asked = AskedMail { mail, asked_at: state.elapsed_time() };
-    Ok(Decision::done(vec![Change::MailStepped(MailStep::Asked(asked))]))
+    changes.push(Change::MailStepped(MailStep::Asked(asked)));
+    Ok(Decision::done(changes))
 }
 
 /// Whoever did not hear that it has claimed one asks again, and is told the same.

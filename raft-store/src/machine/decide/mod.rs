@@ -15,17 +15,20 @@ mod drafts;
 pub(super) mod dry_run;
 mod erasure;
 pub(super) mod extension;
+mod extras;
 mod forums;
 mod gaps;
 mod import;
 mod invitations;
 mod join_codes;
 mod mail;
+mod moves;
 mod peers;
 mod replica_set;
 mod replicas;
 mod revisions;
 mod rewriting;
+mod secrets;
 mod session;
 mod settings;
 mod sites;
@@ -114,7 +117,7 @@ pub(super) fn decide(state: &HubState, Stamped { request, command, .. }: Stamped
         Command::StoreUpload(command) => uploads::store(state, command),
         Command::KeepUpload { forum, names } => uploads::keep(state, forum, names),
         Command::KeepAside(command) => Ok(aside::keep_aside(state, command)),
-        Command::AskMail(command) => mail::ask(state, command),
+        Command::AskMail(command) => mail::ask(state, request, command),
         Command::ClaimMail(claim) => mail::claim(state, request, claim),
         Command::ConfirmAddress(account) => mail::confirm_address(state, &account),
         Command::SetIdsApart(ids) => import::set_ids_apart(state, ids),

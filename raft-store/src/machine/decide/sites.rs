@@ -29,6 +29,7 @@ use super::{
         Decided, Decision, check_room_for_work, full, known_forum, next_record, next_user, rejection,
     },
     drafts::draft_task,
+    secrets,
     session::BegunSession,
     tasks::append_task,
     uploads::release_held,
@@ -77,7 +78,7 @@ fn stored(entry: Entry) -> Change {
     Change::SiteEntryStored(Arc::new(entry))
 }
 
-fn change(
+pub(super) fn change(
     state: &HubState,
     scope: Scope,
     expected: u64,
@@ -138,6 +139,7 @@ fn change(
             }
         }
         changes.extend(user_tombstone(&entry));
+        changes.extend(secrets::after_retired_key(state, &entry));
         changes.push(Change::SiteEntryStored(entry));
     }
     Ok(Decision::done(changes))

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use loop_proto::{
     breakage::{self, Breakage},
     ids::{ForumId, MessageId, RequestId, TaskId},
+    sites::FRONT_PAGE_FORUM,
     v1::{self, RejectionCode, outcome::Kind},
 };
 
@@ -117,7 +118,9 @@ impl<'a> NewTask<'a> {
         // Whoever opens a forum decides about it once they have an account; not about one that came with what others have written.
         let is_new = forum.tasks_appended == 0
             && forum.occupancy.finished_ever == 0
-            && state.sites.of_forum(forum.key).is_none();
+            && state.sites.of_forum(forum.key).is_none()
+            && !(state.level >= level::UNOWNED_FRONT_PAGE
+                && forum.key == loop_proto::ids::ForumKey::of_name(FRONT_PAGE_FORUM.as_bytes()));
         let may_own =
             |session: &&BegunSession| state.level >= level::FIRST_AUTHORS || !session.record.email.is_empty();
         let owner = session.as_ref().filter(|_| is_new).filter(may_own);

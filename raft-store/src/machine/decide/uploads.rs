@@ -146,12 +146,12 @@ pub(super) fn restore(state: &HubState, restored: BTreeMap<UploadName, Upload>) 
     Ok(Decision::done(changes))
 }
 
-fn check_holders(state: &HubState, upload: &Upload) -> Result<(), v1::Rejection> {
+pub(super) fn check_holders(state: &HubState, upload: &Upload) -> Result<(), v1::Rejection> {
     let other = upload.holders().find(|peer| !state.is_trusted(*peer));
     other.filter(|_| state.needs_trusted_peer(Some(upload))).map_or(Ok(()), |peer| Err(untrusted(peer)))
 }
 
-fn reached((limit, bound): (UploadLimit, u64)) -> v1::Rejection {
+pub(super) fn reached((limit, bound): (UploadLimit, u64)) -> v1::Rejection {
     rejection(RejectionCode::Full, limit as u64, bound)
 }
 

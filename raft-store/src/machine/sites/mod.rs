@@ -3,10 +3,13 @@
 //! One table means that limits, expiry, snapshots and backups treat all kinds alike.
 
 mod entry;
+mod extras;
 mod queue;
 mod table;
 
 pub use entry::{Entry, Key, Kind, Value};
+#[doc(hidden)]
+pub use extras::Extras;
 pub use queue::{Destination, Queue};
 pub use table::{SiteRole, Sites};
 

@@ -22,6 +22,9 @@ pub enum Destination {
     Alert(u32),
     /// To this push subscription.
     Push(u32),
+    /// Into a mail of its own for this user. Such a queue is in the scope of a forum, and its positions are the ids of tasks.
+    #[doc(hidden)]
+    Subscriber(u32),
 }
 
 /// The notifications of one site for one destination.
@@ -49,6 +52,7 @@ impl Queue {
             5 => Destination::Failed(number),
             6 => Destination::Alert(number),
             7 => Destination::Push(number),
+            8 => Destination::Subscriber(number),
             _ => return None,
         };
         (key.kind == Kind::Notification).then_some(Self { site: key.scope, to })
@@ -63,13 +67,16 @@ impl Queue {
             Destination::Failed(id) => (5, id),
             Destination::Alert(id) => (6, id),
             Destination::Push(id) => (7, id),
+            Destination::Subscriber(user) => (8, user),
         };
         let position = u128::from(position.min(POSITION_MAX));
         let id = tag << 120 | u128::from(number) << 88 | position << 32 | u128::from(message);
         Key::new(self.site, Kind::Notification, id)
     }
 
-    pub(in super::super) fn position(key: &Key) -> u64 {
+    /// Returns the position of a notification in its queue.
+    #[doc(hidden)]
+    pub fn position(key: &Key) -> u64 {
         (u128::from_be_bytes(key.id) >> 32) as u64 & POSITION_MAX
     }
 }

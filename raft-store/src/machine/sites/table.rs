@@ -14,6 +14,7 @@ use loop_proto::{
 
 use super::{
     entry::{Entry, Key, Kind, Value},
+    extras::Extras,
     queue::Queue,
 };
 
@@ -72,6 +73,8 @@ pub struct Sites {
     by_activity: OrdSet<((Scope, bool), u32, [u8; 16])>,
     conversations: OrdMap<(Scope, bool), u32>,
     conversation_digests: OrdMap<Scope, u32>,
+    /// How many conversations each user has begun in each site.
+    by_visitor: OrdMap<(u32, Scope), u32>,
     /// The open conversations that wait for an answer, by their newest question; and how many they are.
     by_question: OrdSet<(Scope, u32, [u8; 16])>,
     unanswered: OrdMap<Scope, u32>,
@@ -79,6 +82,7 @@ pub struct Sites {
     by_heir: OrdMap<(u32, Scope, ForumKey), u32>,
     /// The lengths of those that are not empty.
     queues: OrdMap<Queue, u32>,
+    extras: Extras,
 }
 
 impl Sites {
@@ -140,9 +144,19 @@ impl Sites {
         self.entries.is_empty()
     }
 
-    /// What all entries count towards the table's limit.
+    /// What all entries and extras count towards the table's limit.
     pub const fn bytes(&self) -> u64 {
-        self.bytes
+        self.bytes + self.extras.bytes()
+    }
+
+    /// Returns the settings for which the sites' own records have no fields.
+    #[doc(hidden)]
+    pub const fn extras(&self) -> &Extras {
+        &self.extras
+    }
+
+    pub(in super::super) fn store_extras(&mut self, site: Scope, extras: v1::SiteExtras) {
+        self.extras.store(site, extras);
     }
 
     /// All sites.
@@ -259,6 +273,15 @@ impl Sites {
         let own = self.begun_by(site, visitor).filter(move |one| self.holder(site, one) == visitor);
         let inherited = self.inherited(visitor).filter(move |(of, ..)| *of == site);
         own.chain(inherited.filter_map(move |(_, forum, guest)| self.conversation(site, guest, forum)))
+    }
+
+    /// Returns the desks at which a visitor has begun or inherited a conversation. One may come several times.
+    #[doc(hidden)]
+    pub fn desks_of(&self, visitor: u32) -> impl Iterator<Item = Scope> {
+        let [first, last] = [0, u8::MAX].map(|byte| (visitor, Scope([byte; 16])));
+        let begun = self.by_visitor.range(first..=last).map(|((_, site), _)| *site);
+        let inherited = self.inherited(visitor).map(|(site, ..)| site);
+        begun.chain(inherited).filter(|site| self.is_desk(*site))
     }
 
     /// Whom the team means by a user: the heir of a guest who has no conversation of their own any more, or else that user.
@@ -422,6 +445,9 @@ impl Sites {
         if let Some(entry) = self.entries.remove(key) {
             self.index(&entry, false);
         }
+        if key.kind == Kind::Site {
+            self.extras.remove(key.scope);
+        }
     }
 
     /// Removes a closed forum from its site, and what its owner has decided while it was in none. It stays confined.
@@ -476,6 +502,7 @@ impl Sites {
                 let (list, newest) = ((scope, conversation.is_done), conversation.message_ids.last());
                 toggle(&mut self.by_activity, (list, newest.copied().unwrap_or(0), id), enters);
                 tally(&mut self.conversations, list, enters);
+                tally(&mut self.by_visitor, (conversation.user_id, scope), enters);
                 let digest =
                     self.conversation_digest(scope) ^ entry.key.conversation_hash(conversation.is_done);
                 assign(&mut self.conversation_digests, scope, digest, digest != 0);
@@ -512,6 +539,9 @@ impl Sites {
         }
         if !self.by_forum.iter().all(|(key, scope)| has_forum(*key) && self.sites.contains(scope)) {
             return Err("a site's forum is closed, or its site is gone");
+        }
+        if !self.extras.after(None).all(|(site, _)| self.sites.contains(&site)) {
+            return Err("a site is gone, but its extras are not");
         }
         if self.after(None).map(|entry| entry.bytes()).sum::<u64>() != self.bytes {
             return Err("the sites' bytes are miscounted");

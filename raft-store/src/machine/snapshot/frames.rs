@@ -63,6 +63,7 @@ pub(super) enum Frame<'a> {
     Known(ForumId, TaskId, &'a Known),
     Older(&'a [Fingerprint]),
     Site(&'a Entry),
+    Extras(Box<v1::ExtrasOfSite>),
     Words(WordsFrame),
 }
 
@@ -102,6 +103,7 @@ pub(super) fn frames(state: &HubState) -> impl Iterator<Item = Frame<'_>> {
             std::iter::once(Frame::Known(forum, changed_at, known)).chain(older)
         }))
         .chain(state.sites.after(None).map(|entry| Frame::Site(entry)))
+        .chain(state.sites.extras().to_wire(None).map(|extras| Frame::Extras(Box::new(extras))))
         .chain(word_frames(state.tombstones.words()))
         .chain(word_frames(state.authors.words()))
         .chain(word_frames(edits::words(state)))
@@ -162,6 +164,8 @@ pub(super) fn head_but_for_tasks(state: &HubState) -> Head {
         unreadable_forums: state.reminders.unreadable_forums.iter().map(|forum| forum.get()).collect(),
         backups_ms: state.reminders.backups_ms.clone(),
         final_backup_ms: state.reminders.final_backup_ms,
+        plugins_change_texts: state.plugins_change_texts,
+        is_open_by_choice: state.is_open_by_choice,
         invitations_open: counts.invitations_open as u64,
         invitations_ended: counts.invitations_ended as u64,
         skew_ms: state.skew_ms,
@@ -175,6 +179,7 @@ pub(super) fn head_but_for_tasks(state: &HubState) -> Head {
         uploads: counts.uploads as u64,
         aside: counts.aside as u64,
         site_entries: state.sites.len() as u64,
+        site_extras: state.sites.extras().count() as u64,
         tombstones: state.tombstones.len() as u64,
         authors: state.authors.len() as u64,
         edited_texts: state.edited_texts() as u64,
@@ -185,6 +190,14 @@ pub(super) fn head_but_for_tasks(state: &HubState) -> Head {
         message_key: state
             .message_key()
             .map_or_else(Bytes::new, |key| Bytes::copy_from_slice(key.as_bytes())),
+        former_message_keys: Vec::from_iter(
+            state
+                .message_key()
+                .iter()
+                .flat_map(|key| key.former())
+                .map(|key| Bytes::copy_from_slice(key.as_bytes())),
+        ),
+        secrets: (state.secrets != v1::Secrets::default()).then(|| state.secrets.clone()),
         last_said: (state.last_said != LastSaid::default()).then(|| last_said_frame(&state.last_said)),
         recent_changes: (state.level >= level::DRAFTS).then(|| RecentChangesFrame {
             changes: state.recent_changes.to_words(),
@@ -256,6 +269,7 @@ impl Frame<'_> {
             Self::Known(forum, changed_at, known) => put(&known_frame(*forum, *changed_at, known), out),
             Self::Words(words) => put(words, out),
             Self::Site(entry) => put(&entry.to_wire(), out),
+            Self::Extras(extras) => put(extras.as_ref(), out),
             Self::Older(messages) => {
                 put(&KnownFrame { messages: fingerprints(messages), ..Default::default() }, out);
             }

@@ -45,6 +45,7 @@ use loop_atomjump::encryption::MessageKey;
 use loop_proto::{
     breakage::{self, Breakage},
     ids::{ForumEpoch, ForumId, ForumKey, HubId, HubTime, MessageId, PeerId, RequestId, TaskId},
+    sites::Scope,
     v1,
 };
 
@@ -77,10 +78,14 @@ pub(super) fn state(frames: &mut Reader<'_>, known: u32) -> Read<HubState> {
         head.unreadable_forums.iter().copied().filter_map(ForumId::new).collect();
     state.reminders.backups_ms.clone_from(&head.backups_ms);
     state.reminders.final_backup_ms = head.final_backup_ms;
+    state.plugins_change_texts = head.plugins_change_texts;
+    state.is_open_by_choice = head.is_open_by_choice;
     if !head.message_key.is_empty() {
-        state.message_key =
-            Some(MessageKey::from_bytes(&head.message_key).ok_or(bad("the key of messages"))?);
+        let read = |key: &[u8]| MessageKey::from_bytes(key).ok_or(bad("the key of messages"));
+        let former: Result<Vec<_>, _> = head.former_message_keys.iter().map(|key| read(key)).collect();
+        state.message_key = Some(read(&head.message_key)?.with_former(former?));
     }
+    state.secrets = head.secrets.clone().unwrap_or_default();
     state.tasks = Tasks::after(head.trimmed_through);
     read_peers(frames, head.peers, &mut state.peers)?;
     read_forums(frames, &head, &mut state.forums)?;
@@ -125,6 +130,7 @@ pub(super) fn state(frames: &mut Reader<'_>, known: u32) -> Read<HubState> {
     }
     read_known(frames, head.known, &head.fingerprint_key, &mut state)?;
     read_sites(frames, head.site_entries, &mut state)?;
+    read_extras(frames, head.site_extras, &mut state)?;
     read_words(frames, head.tombstones, |words| state.tombstones.put_words(words))?;
     read_words(frames, head.authors, |words| state.authors.put_words(words))?;
     read_words(frames, head.edited_texts, |words| edits::put_words(&mut state, words))?;
@@ -150,6 +156,18 @@ fn read_sites(frames: &mut Reader<'_>, count: u64, state: &mut HubState) -> Read
     }
     if state.sites.len() as u64 != count {
         return Err(bad("an entry of a site is listed twice"));
+    }
+    Ok(())
+}
+
+fn read_extras(frames: &mut Reader<'_>, count: u64, state: &mut HubState) -> Read<()> {
+    for _ in 0..count {
+        let v1::ExtrasOfSite { site, extras } = frames.message()?;
+        let (site, extras) = Scope::from_bytes(&site).zip(extras).ok_or(bad("the extras of a site"))?;
+        state.sites.store_extras(site, extras);
+    }
+    if state.sites.extras().count() as u64 != count {
+        return Err(bad("the extras of a site are listed twice"));
     }
     Ok(())
 }

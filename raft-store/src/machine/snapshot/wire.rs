@@ -7,6 +7,7 @@ use prost::Message;
 use super::{super::bounds::Bounds, clock::ClockFrame};
 
 #[derive(Clone, PartialEq, Message)]
+#[prost(skip_debug)]
 pub(super) struct Head {
     #[prost(message, required, tag = "1")]
     pub bounds: BoundsFrame,
@@ -109,6 +110,17 @@ pub(super) struct Head {
     pub backups_ms: Vec<u64>,
     #[prost(uint64, tag = "46")]
     pub final_backup_ms: u64,
+    #[prost(bool, tag = "47")]
+    pub plugins_change_texts: bool,
+    #[prost(bool, tag = "48")]
+    pub is_open_by_choice: bool,
+    /// The newest comes first.
+    #[prost(bytes = "bytes", repeated, tag = "49")]
+    pub former_message_keys: Vec<Bytes>,
+    #[prost(message, optional, tag = "50")]
+    pub secrets: Option<v1::Secrets>,
+    #[prost(uint64, tag = "51")]
+    pub site_extras: u64,
 }
 
 /// Some tombstones, entries of the index of authors, or hashes of edited texts: two numbers of each.

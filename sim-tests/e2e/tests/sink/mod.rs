@@ -94,6 +94,13 @@ impl Sink {
         Ok(client(PATIENCE).put(url).body(secret).send().await?.json().await?)
     }
 
+    /// Has the mail server put off every mail, or no longer.
+    pub async fn greylist(&self, is_on: bool) -> Result<()> {
+        let body = if is_on { "on" } else { "off" };
+        client(PATIENCE).put(format!("{}/greylist", self.url)).body(body).send().await?;
+        Ok(())
+    }
+
     pub async fn answer_with(&self, status: u16) -> Result<()> {
         client(PATIENCE).put(format!("{}/status", self.url)).body(status.to_string()).send().await?;
         Ok(())

@@ -6,6 +6,7 @@
     POST /hook/script-STATUS the same only for events with `<script`
     PUT /hook/NAME           the events so far, each verified with the secret in the body by the specification's library
     PUT /status              the status with which events are answered from now on
+    PUT /greylist            with the body `on`, every recipient gets a temporary error until it is `off`
 
 No address that begins with `unknown` exists, and a mail with the word `lottery` is spam.
 A refused recipient is listed as a mail without text.
@@ -27,7 +28,12 @@ events = defaultdict(list)
 
 
 class Mailbox:
+    greylists = False
+
     async def handle_RCPT(self, _server, _session, envelope, address, _options):  # noqa: N802
+        if Mailbox.greylists:
+            mails.append({"to": [address]})
+            return "451 4.7.1 greylisted, please try again later"
         if address.startswith("unknown"):
             mails.append({"to": [address]})
             return "550 5.1.1 no such user"
@@ -75,6 +81,9 @@ class Receiver(BaseHTTPRequestHandler):
         given = self.body().decode()
         if self.path == "/status":
             Receiver.status = int(given)
+            return self.answer(200, None)
+        if self.path == "/greylist":
+            Mailbox.greylists = given == "on"
             return self.answer(200, None)
         verified = [
             {"id": headers["webhook-id"], "status": status, "body": Webhook(given).verify(body, headers)}

@@ -25,6 +25,7 @@ mod phased;
 mod private;
 mod promises;
 mod rot;
+mod rotation;
 mod sessions;
 mod sites;
 mod unconfirmed;
@@ -338,6 +339,12 @@ pub const SCENARIOS: &[Scenario] = &[
         .in_a(promises::shape),
     Scenario::new("private", "no private text reaches a volunteer, whatever fails", private::private)
         .in_a(private::shape),
+    Scenario::new(
+        "rotation",
+        "secrets are rotated while the leader changes and a peer sleeps",
+        rotation::rotation,
+    )
+    .in_a(private::shape),
     Scenario::new(
         "private-upgrade",
         "after an upgrade, volunteers lose the private texts that they had",

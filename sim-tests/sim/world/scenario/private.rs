@@ -19,7 +19,9 @@ const OLD: usize = TRUSTED;
 const LIAR: usize = TRUSTED + 1;
 const HONEST: usize = TRUSTED + 2;
 /// How long old private messages may stay in the files of connected volunteers.
-const SCRUBBED_WITHIN: Duration = Duration::from_secs(180);
+///
+/// If a fault interrupts the encryption, its rest needs a second scrub, which the leader begins ten minutes after the first.
+const SCRUBBED_WITHIN: Duration = Duration::from_secs(600 + 180);
 
 pub(super) fn shape(_seed: u64) -> Shape {
     Shape { hubs: 3, peers: HONEST + 1, forums: 1, visitors: 1, pace: Pace::FINE }

@@ -17,6 +17,7 @@ use crate::{
         context::AdminContext,
         pass_on::{Leader, to_leader},
         refusal::Asked,
+        rotation,
     },
     archive::{ArchiveContext, Link, chosen, new_copy},
 };
@@ -45,7 +46,8 @@ pub(in crate::admin) async fn manage(
         Some(Action::Enable(true)) => {
             let key = recovery_key(cx)?;
             change(Step::KeyId(key.id())).await?;
-            tracing::info!("an operator has switched the archive on, and was shown the recovery key");
+            tracing::info!("an operator has switched the archive on");
+            rotation::note_recovery_key_shown(cx);
             reply.recovery_key = key.expose();
         }
         Some(Action::Enable(false)) => change(Step::KeyId(String::new())).await?,

@@ -17,6 +17,7 @@ use loop_proto::{
     content::ContentHash,
     ids::{ForumId, ForumKey},
     sites::Scope,
+    uploads::UploadName,
     v1::{self, fact::Kind as Row},
 };
 use loop_raft_store::machine::{
@@ -208,7 +209,9 @@ impl Erased {
             forum.is_some_and(|forum| self.has_message(forum, message.message_id))
         };
         hashes.any(|hash| state.is_blocked(hash))
-            || image.name.is_some_and(|name| self.has_all_of(name.user_id))
+            || image.name.is_some_and(|name| {
+                !UploadName::of_wire(&name).is_imported() && self.has_all_of(name.user_id)
+            })
             || image.forums.is_empty() && !image.messages.is_empty() && image.messages.iter().all(is_deleted)
     }
 

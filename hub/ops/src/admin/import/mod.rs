@@ -4,6 +4,7 @@
 //! piece whose answer was lost may come again.
 
 mod ciphertexts;
+mod details;
 mod erased;
 mod forums;
 mod id_ranges;
@@ -62,6 +63,17 @@ pub(super) async fn select_images(
 ) -> Result<v1::RestoreUploads, Status> {
     let (import, Part::Images(images)) = decode(cx, asked)? else { return Err(damaged()) };
     import.select_images(images).await
+}
+
+/// Takes some of a backup's details.
+pub(super) async fn details(
+    cx: &AdminContext,
+    asked: v1::RestoreDetailsRequest,
+) -> Result<v1::RestoreDetailsReply, Status> {
+    let state = v1::ImportState::decode(asked.state).map_err(|_| damaged())?;
+    let import = Import { cx, state, opened: None, notes: Vec::new() };
+    import.details(asked.details.unwrap_or_default()).await?;
+    Ok(v1::RestoreDetailsReply {})
 }
 
 /// Takes a piece.

@@ -1,6 +1,6 @@
 //! One piece of an import, and what the handlers of all its kinds use.
 
-use loop_atomjump::import::{Raised, Renumbering};
+use loop_atomjump::import::{Raised, Renumbering, as_new_rows_are, drop_private_sentiment};
 use loop_hub_consensus::log::{Change, ProposeError};
 use loop_proto::{
     ids::ForumId,
@@ -76,8 +76,18 @@ impl Import<'_> {
     ) -> Result<Vec<v1::Fact>, Status> {
         // What is agreed is no hub's future, whatever its clock says.
         let (ranges, now_s) = (self.ranges(erased), self.cx.log.read(HubState::now).seconds());
+        let is_own_format = self.state.backup_of.is_some() || self.state.is_migration;
+        let is_open = self.cx.log.read(|state| {
+            forum.and_then(|forum| state.forum(forum)).is_some_and(|forum| state.is_open_to_all(forum))
+        });
         let row = |row: v1::Fact| {
-            Some(v1::Fact { kind: Some(Renumbering::new(&ranges).row(row.kind?, forum, now_s)?) })
+            let mut row = Renumbering::new(&ranges).row(row.kind?, forum, now_s)?;
+            if is_own_format {
+                drop_private_sentiment(&mut row, is_open);
+            } else {
+                as_new_rows_are(&mut row);
+            }
+            Some(v1::Fact { kind: Some(row) })
         };
         rows.into_iter().map(row).collect::<Option<_>>().ok_or_else(damaged)
     }

@@ -9,7 +9,7 @@ use loop_proto::{
     v1::{self, command::Body, site_entry::Value},
 };
 use loop_raft_store::machine::{
-    Forum, HubState, level,
+    Forum, Hosting, HubState, level,
     sites::{Entry, Kind},
 };
 use tonic::Status;
@@ -149,8 +149,16 @@ impl Import<'_> {
         match &entry.value {
             _ if is_refused(scope.0) => false,
             Value::FormerSite(_) | Value::LinkKey(_) if state.level() < level::FAITHFUL_RESTORES => false,
+            // A rotation has ended such entries, because they may be a thief's.
+            Value::LinkKey(_) | Value::Invitation(_) | Value::Push(_) if state.secrets().rotations > 0 => {
+                false
+            }
             Value::Forum(saved) => has_site && (is_free(entry.key.id) || gains_heir(saved)),
             Value::FormerSite(_) => is_free(scope.0),
+            // A restore must not open a server that its operator has closed to strangers.
+            Value::Policy(saved) if state.hosting() == Hosting::OwnSites => {
+                sites.all().len() == 0 && saved.sites_only && saved.creators == "operator"
+            }
             Value::Policy(_) => sites.all().len() == 0,
             Value::Confinement(record) if scope == Scope::GROUP => record.confined || sites.all().len() == 0,
             Value::Site(_) | Value::Erasure(_) | Value::Confinement(_) | Value::LinkKey(_) => true,
@@ -163,7 +171,7 @@ impl Import<'_> {
     }
 
     /// Whether the forum with this key was opened since the restore began.
-    fn is_reopened(&self, state: &HubState, key: [u8; 16]) -> bool {
+    pub fn is_reopened(&self, state: &HubState, key: [u8; 16]) -> bool {
         state
             .forum_by_key(ForumKey(key))
             .is_some_and(|forum| u64::from(forum.get()) >= self.state.first_new_forum_id)

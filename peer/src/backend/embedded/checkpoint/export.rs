@@ -19,7 +19,7 @@ use sha2::{Digest as _, Sha256};
 
 use super::{
     super::store::{Snapshot, access_word},
-    format::{FORMAT, MARK, STATEMENT_BYTES, STATEMENT_ROWS, Table},
+    format::{FORMAT, LOCK, MARK, STATEMENT_BYTES, STATEMENT_ROWS, Table},
 };
 use crate::backend::{BackendError, Progress, Scope};
 
@@ -67,6 +67,7 @@ pub fn export(
 }
 
 /// The same for some rows of a forum: its own, subscriptions, users and messages, in this order. Returns the file's size.
+#[doc(hidden)]
 pub fn export_rows(
     file: &Path,
     forum: u32,
@@ -92,7 +93,7 @@ fn write_each(
     rows: impl Iterator<Item = Result<Kind, BackendError>>,
 ) -> Result<(), BackendError> {
     for row in rows {
-        let row = row?;
+        let mut row = row?;
         match &row {
             Kind::ForumStored(forum) => sql.forum(forum)?,
             Kind::SubscriptionStored(subscription) => sql.subscription(subscription)?,
@@ -106,6 +107,9 @@ fn write_each(
                 continue;
             }
             _ => continue,
+        }
+        if let Kind::ForumStored(forum) = &mut row {
+            forum.password_hash.take_if(|hash| hash == LOCK);
         }
         sql.digester.add(row);
     }

@@ -49,6 +49,16 @@ const LOCKED: &str = "only their password, if they have one: it is not known her
 const ENCRYPTED: &str = "only their plain text, because no key here decrypts it. They are in the file, and hubs need their key to \
                          show them. --people takes it from the `message.key` of that backup";
 
+/// Why some subscribers get no mail.
+const NO_ACCOUNT: &str = "only the mail to these subscribers, who have no account: they never confirmed an address or chose a \
+                          password. Ask them to make an account, and to subscribe again";
+const UNCONFIRMED: &str = "only the mail to these subscribers, who never confirmed their address. Ask them to log in and to subscribe \
+                           again, and they get a link to confirm it";
+
+/// Why somebody cannot log in yet.
+const NO_PASSWORD: &str = "only a password for these accounts, which had none. Their owners need \"Forgot your password?\", or one from \
+                           `hubctl account reset EMAIL`";
+
 /// What came into a file for hubs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ForHubs {
@@ -102,6 +112,8 @@ struct Contents {
     /// The forums that their sites close to strangers.
     closed: BTreeSet<ForumKey>,
     keys: Vec<MessageKey>,
+    /// This says to how many forums each user subscribes.
+    subscriptions: BTreeMap<u32, u64>,
     messages: u64,
     /// The lowest and the highest number of a message.
     numbers: Option<(u32, u32)>,
@@ -186,6 +198,9 @@ impl Contents {
         self.leave_out(Table::Forum, CUT, u64::from(is_cut(&whole, &row)));
         let too_many = subscribers.len().saturating_sub(SUBSCRIPTIONS_MAX);
         self.leave_out(Table::Subscription, "their forum has more than it can have", too_many as u64);
+        for subscription in subscribers.iter().filter(|row| row.active) {
+            *self.subscriptions.entry(subscription.user_id).or_default() += 1;
+        }
         self.users.insert(owner);
         self.forums.push((v1::ImportForum { key: Bytes::copy_from_slice(&key.0), row: Some(row) }, owner));
         Ok(())
@@ -218,6 +233,20 @@ impl Contents {
         }
     }
 
+    /// Counts the people who must do something before they can log in or get mail again.
+    fn count_unreachable(&mut self, accounts: &[v1::ImportAccount]) {
+        for account in accounts {
+            let subscriptions = self.subscriptions.remove(&account.user_id).unwrap_or(0);
+            self.leave_out(
+                Table::Subscription,
+                UNCONFIRMED,
+                if account.confirmed { 0 } else { subscriptions },
+            );
+            self.leave_out(Table::User, NO_PASSWORD, account.password_hash.is_empty().into());
+        }
+        self.leave_out(Table::Subscription, NO_ACCOUNT, self.subscriptions.values().sum());
+    }
+
     fn write(mut self, rows: &Snapshot, mut out: Out<'_>) -> Result<ForHubs, BackendError> {
         self.users.remove(&0);
         let (message_first, message_last) = self.numbers.unwrap_or_default();
@@ -247,6 +276,7 @@ impl Contents {
         }
         out.end_rows()?;
         found.accounts = accounts.len() as u64;
+        self.count_unreachable(&accounts);
         for mut account in accounts {
             if account.name.is_empty() {
                 account.name = self.names.remove(&account.user_id).unwrap_or_default().1;

@@ -6,6 +6,9 @@
 pub const MARK: &str = "-- loop-checkpoint ";
 /// Version of the format, in the first mark.
 pub const FORMAT: u32 = 1;
+/// A backup has this as the password's hash of a forum that not everybody may read, so that AtomJump keeps the forum shut. No password
+/// has this hash. It is no part of the rows: a digest does not cover it, and a checkpoint is read without it.
+pub const LOCK: &str = "closed-on-loop-server-p2p";
 /// How a dump of MariaDB's own tool ends.
 pub const DUMP_END: &str = "-- Dump completed";
 /// What the last settings of a dump have in them, also of phpMyAdmin's: each gets back what it was before the dump.

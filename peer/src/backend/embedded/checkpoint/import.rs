@@ -54,6 +54,19 @@ pub struct LeftOut {
 }
 
 impl LeftOut {
+    /// Says what was left out and why, for an operator.
+    #[doc(hidden)]
+    pub fn describe(&self) -> String {
+        let Self { forum, table, rows, line, reason } = self;
+        let what = match (forum, table) {
+            (Some(forum), _) => format!("{forum} with {rows} messages"),
+            (None, Some(table)) => format!("{rows} rows of {table}"),
+            (None, None) => format!("{rows} statements for other tables"),
+        };
+        let from = line.map(|line| format!(", the first in line {line}")).unwrap_or_default();
+        format!("{what}{from}: {reason}")
+    }
+
     /// Whether another export of the same database would have these rows.
     pub fn is_unreadable(&self) -> bool {
         self.reason.contains(NOT_UTF8)
@@ -97,6 +110,25 @@ pub struct ImportFailure {
     pub error: InstallError,
     /// How many forums had been imported before.
     pub forums_done: usize,
+}
+
+impl ImportFailure {
+    /// Says what went wrong and what has been changed, for an operator.
+    #[doc(hidden)]
+    pub fn describe(&self) -> String {
+        let file = self.file.display();
+        let what = match &self.error {
+            InstallError::Refused { line: 0, reason } => format!("{file}: {reason}"),
+            InstallError::Refused { line, reason } => format!("{file}, line {line}: {reason}"),
+            error => error.to_string(),
+        };
+        match self.forums_done {
+            0 => format!("{what}. Nothing was changed"),
+            done => {
+                format!("{what}. {done} forums are done; once that is mended run this again, which is safe")
+            }
+        }
+    }
 }
 
 /// Whoever watches an import.

@@ -244,7 +244,16 @@ impl EmbeddedBackend {
 
     /// Ids are unique over all forums: whether this row would take the place of another forum's.
     pub(super) fn is_anothers(&self, message: &v1::MessageStored) -> Result<bool, BackendError> {
-        Ok(self.store.forum_of_message(message.id)?.is_some_and(|forum| forum != message.forum_id))
+        let is_taken = || {
+            let forum = self.store.forum_of_message(message.id)?;
+            Ok(forum.is_some_and(|forum| forum != message.forum_id))
+        };
+        if !is_taken()? {
+            return Ok(false);
+        }
+        // The order to drop that forum may still wait in the writer's queue.
+        self.store.flush()?;
+        is_taken()
     }
 
     /// Exchanges the forum's rows for these, while the invitation is open and has no checkpoint. At no moment a message is missing that was

@@ -5,7 +5,7 @@ use std::{borrow::Cow, io::Read};
 
 use super::{
     super::store::Change,
-    format::{FORMAT, ROW_BYTES_MAX, SKIPPED_TOKENS_MAX, Table},
+    format::{FORMAT, LOCK, ROW_BYTES_MAX, SKIPPED_TOKENS_MAX, Table},
     lexer::{Lexer, ModeSetting, Stop, Token},
     values::{self, Value},
 };
@@ -138,7 +138,10 @@ impl<R: Read> Reader<R> {
                     _ => return self.refuse("a row followed by something that is neither a row nor the end"),
                 }
             }
-            if let Some(row) = self.row(statement)? {
+            if let Some(mut row) = self.row(statement)? {
+                if let Change::Forum(forum) = &mut row {
+                    forum.password_hash.take_if(|hash| hash == LOCK);
+                }
                 return Ok(Some(row));
             }
         }

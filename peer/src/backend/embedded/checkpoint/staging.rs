@@ -237,6 +237,7 @@ impl RowSink for Sink<'_> {
             self.watcher.tell(false, self.read.get(), self.watcher.bytes);
         }
         if let Change::Message(message) = row
+            && !self.clashing.contains(&message.forum_id)
             && self.backend.is_anothers(message)?
         {
             self.clashing.insert(message.forum_id);

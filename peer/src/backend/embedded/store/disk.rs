@@ -18,7 +18,8 @@ use super::{
     changes,
     error::failed,
     free_pages::{self, Pages, Reclaimer},
-    index_damage, joining, name_index, rows, search_index, undo,
+    gathering::Gathering,
+    index_damage, joining, name_index, rows, search_index, search_tables, undo,
 };
 use crate::{
     backend::{BackendError, ROOM_EVERY},
@@ -37,6 +38,8 @@ const PAUSES_MAX: u32 = 5;
 const LITTLE_RECORDS: u64 = 256;
 /// Rows of one transaction, about: enough to make the fsync's share small.
 const TRANSACTION_CHANGES: usize = 4096;
+/// A busy writer indexes up to so many batches after a transaction, because that may have queued several.
+const BUSY_INDEX_STEPS: usize = 3;
 /// The writer is *busy* while its transactions have at least so many changes. That takes several hundred posts a second.
 const BUSY_CHANGES: usize = 128;
 /// The page cache of a busy writer. A post can change a page of its own in each of three indexes. If these pages do not fit, SQLite
@@ -68,6 +71,8 @@ pub struct Shared {
     pub hurried: Condvar,
     /// Set by a drop without close: queued batches are not written any more.
     pub is_abandoned: AtomicBool,
+    /// Set for an anchor. Volunteers do not gather, because hubs compare their cursors more closely.
+    pub may_gather: AtomicBool,
     /// What is in the queue.
     pub queued: AtomicUsize,
     /// The newest record that was queued.
@@ -123,6 +128,8 @@ pub struct Disk {
     pub index_rests: u32,
     /// Whether the writer is in a series of large transactions.
     pub is_busy: bool,
+    /// Whether the next transaction may wait for more rows.
+    pub gathers: bool,
     pub reclaimer: Reclaimer,
     pub shared: Arc<Shared>,
     pub moved: watch::Sender<u64>,
@@ -147,7 +154,8 @@ impl Disk {
                 Err(TryRecvError::Disconnected) => false,
             };
             self.index_rests = self.index_rests.saturating_sub(1);
-            has_chores = goes_on && ((self.index_rests > 0 || self.index_some()) | self.reclaim_some());
+            has_chores =
+                goes_on && ((self.index_rests > 0 || self.index_between_writes()) | self.reclaim_some());
             if !goes_on || !self.pause(has_chores) {
                 break;
             }
@@ -174,8 +182,10 @@ impl Disk {
     }
 
     /// Until the next transaction; none is put off while the store is closing. False: there is no room for what is left then.
-    fn pause(&self, has_chores: bool) -> bool {
+    fn pause(&mut self, has_chores: bool) -> bool {
         let mut progress = self.shared.progress.lock();
+        let is_awaited = progress.is_hurried || progress.is_full || has_chores || self.has_discards;
+        self.gathers = self.is_busy && !is_awaited && self.shared.may_gather.load(Ordering::Relaxed);
         if progress.is_closing {
             return !progress.is_full;
         }
@@ -221,6 +231,20 @@ impl Disk {
         let cache_kib = if is_busy { BUSY_CACHE_KIB } else { CACHE_KIB };
         // Either size works. If the database is damaged, the next transaction reports it.
         let _ = self.connection.pragma_update(None, "cache_size", -cache_kib);
+    }
+
+    /// Indexes what one transaction may have queued, unless somebody waits for the disk. True: there may be more.
+    fn index_between_writes(&mut self) -> bool {
+        let steps = if self.is_busy { BUSY_INDEX_STEPS } else { 1 };
+        for _ in 0..steps {
+            if !self.index_some() {
+                return false;
+            }
+            if self.shared.progress.lock().is_hurried {
+                break;
+            }
+        }
+        true
     }
 
     /// Adds a batch to the search index, unless rows wait for room or the store is closing. True: there may be more.
@@ -293,19 +317,34 @@ impl Disk {
         }
     }
 
-    /// Takes what else there is for one transaction.
+    /// Takes what else there is for one transaction. A writer that gathers also waits for more.
     fn group(&mut self, mut changes: Vec<Change>, mut through: u64) -> (Vec<Change>, u64) {
+        let mut gathering = Gathering::new(self.gathers && self.is_busy);
+        gathering.note(&changes);
         while self.held.is_none() && changes.len() < TRANSACTION_CHANGES {
             match self.receive(false) {
                 Ok(Message::Batch { changes: more, through: later }) => {
+                    gathering.note(&more);
                     changes.extend(more);
                     through = through.max(later);
                 }
                 Ok(other) => self.held = Some(other),
+                Err(TryRecvError::Empty) if self.wait_for_more(&mut gathering, through) => {}
                 Err(_) => break,
             }
         }
         (changes, through)
+    }
+
+    /// Waits for one pause. Returns false instead if the records up to `through` should be committed now.
+    fn wait_for_more(&self, gathering: &mut Gathering, through: u64) -> bool {
+        let mut progress = self.shared.progress.lock();
+        let is_awaited = progress.is_hurried || progress.is_closing;
+        let waits = !is_awaited && gathering.take_pause(through.saturating_sub(progress.durable));
+        if waits {
+            self.shared.hurried.wait_for(&mut progress, PAUSE);
+        }
+        waits
     }
 
     /// Deletes some of the rows that are to go. False: no more may be written.
@@ -380,6 +419,7 @@ fn write_changes(connection: &mut Connection, changes: &[Change], through: u64) 
     // The cursor never falls, so that a repeated record cannot move it back.
     let cursor = rows::cursor(&transaction)?.max(through);
     undo::follow_cursor(&transaction, cursor)?;
+    search_tables::follow_cursor(&transaction, cursor)?;
     rows::set_cursor(&transaction, cursor)?;
     transaction.commit()
 }

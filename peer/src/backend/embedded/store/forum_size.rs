@@ -2,7 +2,7 @@
 
 use rusqlite::Connection;
 
-use super::search_index;
+use super::search_tables;
 
 /// About so many rows are read, spread over the forum.
 const SAMPLE: u32 = 1000;
@@ -21,6 +21,6 @@ pub fn estimate(connection: &Connection, forum: u32) -> rusqlite::Result<u64> {
         )?
         .query_row([forum, rows / SAMPLE + 1], |row| row.get(0))?;
     // The search index is about as large as the texts.
-    let times = if search_index::exists(connection)? { 2 } else { 1 };
+    let times = if search_tables::has_forum(connection, forum)? { 2 } else { 1 };
     Ok(u64::from(rows) * (ROW_BYTES + u64::from(text_bytes) * times))
 }

@@ -6,18 +6,20 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 
 use rusqlite::{Connection, TransactionBehavior, params};
 
-use super::{error::failed, search_index};
+use super::{
+    error::failed,
+    search_index,
+    search_tables::{self, CURRENT, EARLIER},
+};
 use crate::backend::BackendError;
 
 /// A search finds a token's page by a directory that a scan does not use. So one in so many entries is also searched for, which
 /// makes several for each page.
 const SEARCHED_ONE_IN: u64 = 128;
-const DROP_TRIGGERS: &str =
-    "DROP TRIGGER search_insert; DROP TRIGGER search_update; DROP TRIGGER search_delete";
 
 /// Whether the index has exactly the tokens of a forum's messages, apart from queued ones. Needs a transaction.
 pub fn agrees(connection: &Connection, forum: u32) -> rusqlite::Result<bool> {
-    Ok(!search_index::exists(connection)?
+    Ok(!search_tables::has_forum(connection, forum)?
         || sum_of_index(connection, forum)? == Some(sum_of_rows(connection, forum)?))
 }
 
@@ -30,15 +32,17 @@ fn hash(token: &str, id: u32) -> u64 {
 
 fn sum_of_rows(connection: &Connection, forum: u32) -> rusqlite::Result<u64> {
     let mut statement = connection.prepare(
-        "SELECT int_ssshout_id, var_username, var_shouted FROM tbl_ssshout \
-         WHERE int_layer_id = ?1 AND int_ssshout_id NOT IN search_queue",
+        "SELECT int_ssshout_id, var_shouted FROM tbl_ssshout \
+         WHERE int_layer_id = ?1 AND int_ssshout_id NOT IN word_queue",
     )?;
-    let (mut rows, mut sum) = (statement.query([forum])?, 0_u64);
+    let mut rows = statement.query([forum])?;
+    let mut sum = 0_u64;
     while let Some(row) = rows.next()? {
-        let (id, entry) =
-            (row.get(0)?, search_index::entry(forum, row.get_ref(1)?.as_str()?, row.get_ref(2)?.as_str()?));
+        let id = row.get(0)?;
+        let tokens = search_index::tokens_of(forum, row.get_ref(1)?.as_str()?);
         // As FTS5 stores them: in lower case, and each once.
-        let mut hashes = Vec::from_iter(entry.to_ascii_lowercase().split(' ').map(|token| hash(token, id)));
+        let mut hashes =
+            Vec::from_iter(tokens.to_ascii_lowercase().split(' ').skip(1).map(|token| hash(token, id)));
         hashes.sort_unstable();
         hashes.dedup();
         sum = hashes.into_iter().fold(sum, u64::wrapping_add);
@@ -49,14 +53,15 @@ fn sum_of_rows(connection: &Connection, forum: u32) -> rusqlite::Result<u64> {
 /// `None`: a search misses an entry.
 fn sum_of_index(connection: &Connection, forum: u32) -> rusqlite::Result<Option<u64>> {
     connection.execute_batch(
-        "CREATE VIRTUAL TABLE IF NOT EXISTS temp.entries USING fts5vocab(main, search_index, instance)",
+        "CREATE VIRTUAL TABLE IF NOT EXISTS temp.entries USING fts5vocab(main, word_index, instance)",
     )?;
-    let mut search = connection.prepare("SELECT 1 FROM search_index(?1) WHERE rowid = ?2")?;
+    let mut search = connection.prepare("SELECT 1 FROM word_index(?1) WHERE rowid = ?2")?;
     let mut scan = connection.prepare(
-        "SELECT term, doc FROM temp.entries WHERE term BETWEEN ?1 AND ?2 AND doc NOT IN search_queue",
+        "SELECT term, doc FROM temp.entries WHERE term BETWEEN ?1 AND ?2 AND doc NOT IN word_queue",
     )?;
-    // A token begins with its forum and a letter.
-    let (mut entries, mut sum) = (scan.query([format!("{forum}a"), format!("{forum}z")])?, 0_u64);
+    // A token of a text begins with its forum and an `x`. Earlier releases have left others, for the names of authors.
+    let mut entries = scan.query([format!("{forum}x"), format!("{forum}y")])?;
+    let mut sum = 0_u64;
     while let Some(entry) = entries.next()? {
         let (token, id) = (entry.get_ref(0)?.as_str()?, entry.get(1)?);
         let hash = hash(token, id);
@@ -73,37 +78,40 @@ pub const fn may_explain(error: &BackendError) -> bool {
     !matches!(error, BackendError::Unavailable(_))
 }
 
-/// Removes the index, if there is one.
+/// Removes the index, and also one that an earlier release has left.
 pub fn discard(connection: &mut Connection) -> Result<(), BackendError> {
-    if !search_index::exists(connection).map_err(failed)? {
-        return Ok(());
+    for prefix in [EARLIER, CURRENT] {
+        if !search_tables::exist(connection, prefix).map_err(failed)? {
+            continue;
+        }
+        tracing::warn!("the search index is damaged, and is built anew: searches are slower meanwhile");
+        match drop_tables(connection, prefix).map_err(failed) {
+            Err(error) if !may_explain(&error) => return Err(error),
+            Ok(true) => {}
+            _ => unlink_tables(connection, prefix).map_err(failed)?,
+        }
     }
-    tracing::warn!("the search index is damaged, and is built anew: searches are slower meanwhile");
-    match drop_tables(connection).map_err(failed) {
-        Err(error) if !may_explain(&error) => Err(error),
-        Ok(true) => Ok(()),
-        _ => unlink_tables(connection).map_err(failed),
-    }
+    Ok(())
 }
 
 /// Returns false if their pages are damaged: dropping them could then free pages of other tables.
-fn drop_tables(connection: &mut Connection) -> rusqlite::Result<bool> {
+fn drop_tables(connection: &mut Connection, prefix: &str) -> rusqlite::Result<bool> {
     let transaction = connection.transaction_with_behavior(TransactionBehavior::Immediate)?;
-    let damage = "SELECT 1 FROM sqlite_schema, pragma_quick_check(name) WHERE name GLOB 'search_*' AND rootpage > 0 AND quick_check <> 'ok'";
-    if transaction.prepare(damage)?.exists([])? {
+    let damage = "SELECT 1 FROM sqlite_schema, pragma_quick_check(name) \
+                  WHERE name GLOB ?1 || '*' AND type = 'table' AND rootpage > 0 AND quick_check <> 'ok'";
+    if transaction.prepare(damage)?.exists([prefix])? {
         return Ok(false);
     }
-    transaction
-        .execute_batch(&format!("{DROP_TRIGGERS}; DROP TABLE search_index; DROP TABLE search_queue"))?;
+    search_tables::remove(&transaction, prefix)?;
     transaction.commit().map(|()| true)
 }
 
 /// Reads none of their pages, but rewrites the whole database to be rid of them.
-fn unlink_tables(connection: &mut Connection) -> rusqlite::Result<()> {
+fn unlink_tables(connection: &mut Connection, prefix: &str) -> rusqlite::Result<()> {
     let transaction = connection.transaction_with_behavior(TransactionBehavior::Immediate)?;
+    search_tables::remove_triggers(&transaction, prefix)?;
     transaction.execute_batch(&format!(
-        "{DROP_TRIGGERS}; PRAGMA writable_schema = ON; DELETE FROM sqlite_schema WHERE name GLOB 'search_*'; \
-         PRAGMA writable_schema = RESET"
+        "PRAGMA writable_schema = ON; DELETE FROM sqlite_schema WHERE name GLOB '{prefix}*'; PRAGMA writable_schema = RESET"
     ))?;
     transaction.commit()?;
     connection.execute_batch("VACUUM")
@@ -191,24 +199,26 @@ mod tests {
         drop(store);
 
         let check: fn(&Store) = |store| assert!(store.repair_index(FORUM).unwrap());
-        let zeroed = "UPDATE search_index_data SET block = unhex(hex(substr(block, 1, 600)) || hex(zeroblob(512)) || hex(substr(block, 1113))) \
-                      WHERE id = (SELECT max(id) FROM search_index_data WHERE length(block) > 3000)";
+        let zeroed = "UPDATE word_index_data SET block = unhex(hex(substr(block, 1, 600)) || hex(zeroblob(512)) || hex(substr(block, 1113))) \
+                      WHERE id = (SELECT max(id) FROM word_index_data WHERE length(block) > 3000)";
         let cases = [
             (Harm::Sql(zeroed), check),
-            (Harm::Sql("DELETE FROM search_index WHERE rowid = 42"), check),
-            (Harm::Sql("DELETE FROM search_index_idx WHERE length(term) > 0"), check),
-            (Harm::Sql("DELETE FROM search_index_config"), check),
-            (Harm::Root("search_index_data"), check),
-            (Harm::Root("search_queue"), check),
-            (Harm::Root("search_index_idx"), |store| assert!(finds_all(store))),
-            (Harm::Root("search_index_docsize"), |store| write(store, 256)),
-            (Harm::Root("search_index_docsize"), |store| store.scrub(1).unwrap()),
+            (Harm::Sql("DELETE FROM word_index WHERE rowid = 42"), check),
+            (Harm::Sql("DELETE FROM word_index_idx WHERE length(term) > 0"), check),
+            (Harm::Sql("DELETE FROM word_index_config"), check),
+            (Harm::Root("word_index_data"), check),
+            (Harm::Root("word_queue"), check),
+            (Harm::Root("word_forums"), check),
+            (Harm::Root("word_index_idx"), |store| assert!(finds_all(store))),
+            (Harm::Root("word_index_docsize"), |store| write(store, 256)),
+            (Harm::Root("word_index_docsize"), |store| store.scrub(1).unwrap()),
         ];
         for (case, (harm, meet)) in cases.iter().enumerate() {
             let (dir, store) = harmed_copy(intact.path(), harm);
             meet(&store);
             assert!(
-                store.read(search_index::exists).unwrap() && !store.repair_index(FORUM).unwrap(),
+                store.read(|connection| search_tables::has_forum(connection, FORUM)).unwrap()
+                    && !store.repair_index(FORUM).unwrap(),
                 "{case}"
             );
             assert!(finds_all(&store), "{case}");

@@ -12,7 +12,9 @@ use rusqlite::{Connection, OptionalExtension, params, types::Type};
 use super::{
     change::Change,
     facts::{changes_of, read_facts},
-    passwords, rows, undo,
+    passwords,
+    rows::{self, ROWS},
+    undo,
 };
 use crate::backend::Joining;
 
@@ -21,8 +23,6 @@ const SLICE_ROWS: u32 = 1000;
 /// Staged records, and about so many bytes of them, that go on top of a checkpoint in one transaction.
 const SLICE_RECORDS: u32 = 200;
 const SLICE_BYTES: usize = 1 << 20;
-/// Stands for the forum's own rows in the list of what goes.
-const ROWS: u64 = 0;
 
 /// One record's facts, kept aside.
 pub struct StagedFacts {

@@ -12,6 +12,7 @@ mod facts;
 mod files;
 mod forum_size;
 mod free_pages;
+mod gathering;
 mod index_damage;
 mod joining;
 mod name_index;
@@ -23,6 +24,7 @@ mod rows;
 mod salvage;
 mod schema;
 mod search_index;
+mod search_tables;
 mod snapshot;
 mod undo;
 mod vanished;
@@ -104,6 +106,13 @@ impl Store {
     /// Queues rows and the cursor, in order. Waits only while the queue is full.
     pub fn write(&self, changes: Vec<Change>, through: u64) -> Result<(), BackendError> {
         self.writer.write(changes, through)
+    }
+
+    /// Lets the writer gather larger transactions while it is busy. The cursor on disk then lags by up to [`ANCHOR_LAG_RECORDS`].
+    ///
+    /// [`ANCHOR_LAG_RECORDS`]: loop_proto::limits::ANCHOR_LAG_RECORDS
+    pub fn allow_gathering(&self) {
+        self.writer.allow_gathering();
     }
 
     /// Writes what is queued, where no thread does it.
@@ -359,6 +368,8 @@ impl Store {
                 joining::keep_rows(connection, forum).map_err(failed)?;
                 while joining::delete_some(connection, forum).map_err(failed)? > 0 {}
             }
+            // The new messages may have the ids of those that are left of a dropped forum.
+            while joining::discard_some(connection).map_err(failed)? {}
             let indexes = DeferredIndexes::defer(connection).map_err(failed)?;
             walk(&mut |row| rows::add(connection, &row).map(drop).map_err(failed))?;
             indexes.build(connection).map_err(failed)

@@ -85,10 +85,19 @@ fn json(ids: &[u32]) -> String {
     format!("{ids:?}")
 }
 
-/// The forum a message of this id is in.
+/// This invitation stands for a forum's own rows in the list of what is to be deleted.
+pub const ROWS: u64 = 0;
+
+/// Selects the messages that are left of dropped forums, which [`super::joining`] deletes a few at a time. Its parameter is [`ROWS`].
+///
+/// Their ids are free at once, because a restore brings a closed forum's messages back in a new forum.
+const IS_DISCARDED: &str = "EXISTS (SELECT 1 FROM discard WHERE forum = int_layer_id AND invitation = ?2)";
+
+/// The forum a message of this id is in, unless that forum has been dropped.
 pub fn forum_of_message(connection: &Connection, id: u32) -> rusqlite::Result<Option<u32>> {
-    let sql = "SELECT int_layer_id FROM tbl_ssshout WHERE int_ssshout_id = ?1";
-    connection.prepare_cached(sql)?.query_row([id], |row| row.get(0)).optional()
+    let sql =
+        format!("SELECT int_layer_id FROM tbl_ssshout WHERE int_ssshout_id = ?1 AND NOT {IS_DISCARDED}");
+    connection.prepare_cached(&sql)?.query_row(params![id, signed(ROWS)], |row| row.get(0)).optional()
 }
 
 /// Shows a forum's active messages below a time and an id, newest first, at most `limit`, while `visit` says so.
@@ -148,16 +157,10 @@ pub fn users(connection: &Connection, ids: &[u32]) -> rusqlite::Result<Vec<v1::U
 }
 
 /// Writes one row, whatever was there of its forum. Ids are unique over all forums, so a row of another one is never what
-/// a message replaces or removes: every statement names both. What is no row is left alone.
+/// a message replaces or removes, unless this peer no longer holds that forum. What is no row is left alone.
 pub fn write(connection: &Connection, change: &Change) -> rusqlite::Result<()> {
     match change {
-        Change::Message(message) => {
-            remove_message(connection, message.id, message.forum_id)?;
-            if insert_message(connection, "INSERT OR IGNORE", message)? == 0 {
-                tracing::warn!(forum = message.forum_id, "ignored a message whose id is another forum's");
-            }
-            Ok(())
-        }
+        Change::Message(message) => write_message(connection, message),
         Change::MessageRemoved(id, forum) => remove_message(connection, *id, *forum),
         Change::MessageHidden(hidden) => {
             let sql = "UPDATE tbl_ssshout SET enm_active = 'false', \
@@ -185,6 +188,24 @@ pub fn write(connection: &Connection, change: &Change) -> rusqlite::Result<()> {
 /// Writes one row unless one of its key is there. Whether it was written.
 pub fn add(connection: &Connection, row: &Change) -> rusqlite::Result<bool> {
     insert(connection, "INSERT OR IGNORE", row).map(|written| written > 0)
+}
+
+fn write_message(connection: &Connection, message: &v1::MessageStored) -> rusqlite::Result<()> {
+    // Most messages are new.
+    if insert_message(connection, "INSERT OR IGNORE", message)? > 0 {
+        return Ok(());
+    }
+
+    // A kept forum's row may be the last copy of its message, until a restore brings that message back in another forum.
+    // Only the log can say so. A checkpoint with such an id is refused before it gets here, because its source may lie.
+    let sql = format!(
+        "DELETE FROM tbl_ssshout WHERE int_ssshout_id = ?1 AND (int_layer_id = ?3 OR int_layer_id IN kept OR {IS_DISCARDED})"
+    );
+    connection.prepare_cached(&sql)?.execute(params![message.id, signed(ROWS), message.forum_id])?;
+    if insert_message(connection, "INSERT OR IGNORE", message)? == 0 {
+        tracing::warn!(forum = message.forum_id, "ignored a message whose id is another forum's");
+    }
+    Ok(())
 }
 
 fn remove_message(connection: &Connection, id: u32, forum: u32) -> rusqlite::Result<()> {

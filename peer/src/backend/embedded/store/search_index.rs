@@ -1,19 +1,19 @@
 //! Narrows a search for words down to the messages that may match, with SQLite's FTS5.
 //!
-//! Triggers queue each message that changes, and the writer indexes the queue between its transactions. Queued messages count as
-//! candidates, so an index that lags or is being built is slow, but misses no word. The triggers also fire under an earlier release.
+//! Only long forums are indexed, and the others are scanned. Triggers queue each message that changes, and the writer indexes the queue
+//! between its transactions. Queued messages count as candidates, so an index that lags or is being built is slow, but misses no word.
 
 use std::collections::BTreeSet;
 
-use loop_atomjump::{look_of_name, normalize};
+use loop_atomjump::normalize;
 use loop_proto::v1;
 use rusqlite::{Connection, TransactionBehavior, params};
-use sha2::{Digest, Sha256};
 
-use super::rows::{self, MESSAGE_COLUMNS};
+use super::{
+    rows::{self, MESSAGE_COLUMNS},
+    search_tables::{self, CURRENT, EARLIER, LONG_FORUM_MESSAGES},
+};
 
-/// A smaller database gets no index: hubs search so many messages themselves.
-const MESSAGES_MIN: u32 = 4096;
 /// Fewer messages stay in the queue, because each transaction makes a segment that has to be merged later.
 const BATCH_MIN: u32 = 256;
 /// Writes wait for a batch.
@@ -26,60 +26,65 @@ const GRAM: usize = 3;
 /// Each prefix merges many lists of the index. Further short words are only checked in the candidates.
 const PREFIXES_MAX: usize = 2;
 
-/// The index stores neither texts nor positions. A release that changes [`normalize::for_search`] must build it anew.
-const TABLES: &str = "
-CREATE VIRTUAL TABLE search_index USING fts5(tokens, content = '', contentless_delete = 1, detail = none, tokenize = 'ascii');
-CREATE TABLE search_queue (id INTEGER PRIMARY KEY) STRICT;
-CREATE TRIGGER search_insert AFTER INSERT ON tbl_ssshout BEGIN
-    INSERT INTO search_queue VALUES (new.int_ssshout_id) ON CONFLICT DO NOTHING;
-END;
-CREATE TRIGGER search_update AFTER UPDATE OF var_shouted, var_username, int_layer_id ON tbl_ssshout BEGIN
-    INSERT INTO search_queue VALUES (new.int_ssshout_id) ON CONFLICT DO NOTHING;
-END;
-CREATE TRIGGER search_delete AFTER DELETE ON tbl_ssshout BEGIN
-    INSERT INTO search_queue VALUES (old.int_ssshout_id) ON CONFLICT DO NOTHING;
-END;
-INSERT INTO search_queue SELECT int_ssshout_id FROM tbl_ssshout ORDER BY int_ssshout_id;
-";
-
 /// Merging segments is much of the cost of indexing. FTS5 would by default begin a new segment after 1 MiB, which is in the middle of an
 /// ordinary batch, and would merge four at a time. The index stores these settings, and earlier releases accept them.
 const SETTINGS: &str = "
-INSERT INTO search_index (search_index, rank) VALUES ('hashsize', 2 * 1024 * 1024);
-INSERT INTO search_index (search_index, rank) VALUES ('automerge', 8);
+INSERT INTO word_index (word_index, rank) VALUES ('hashsize', 2 * 1024 * 1024);
+INSERT INTO word_index (word_index, rank) VALUES ('automerge', 8);
 ";
 
 // Conditions on messages. The parameters are the query, the forum, a time and an id. A plus keeps SQLite from going by that column.
-const BY_ID: &str = "+int_layer_id = ?2 AND int_ssshout_id IN (SELECT id FROM search_queue UNION ALL SELECT rowid FROM search_index(?1))";
-const IN_ORDER: &str = "int_layer_id = ?2 AND (+int_ssshout_id IN search_queue OR +int_ssshout_id IN (SELECT rowid FROM search_index(?1)))";
+const BY_ID: &str = "+int_layer_id = ?2 AND int_ssshout_id IN (SELECT id FROM word_queue UNION ALL SELECT rowid FROM word_index(?1))";
+const IN_ORDER: &str = "int_layer_id = ?2 AND (+int_ssshout_id IN word_queue OR +int_ssshout_id IN (SELECT rowid FROM word_index(?1)))";
 const BELOW: &str = "enm_active = 'true' AND (date_when_shouted, int_ssshout_id) < (?3, ?4)";
-
-pub fn exists(connection: &Connection) -> rusqlite::Result<bool> {
-    connection.prepare_cached("SELECT 1 FROM sqlite_schema WHERE name = 'search_index'")?.exists([])
-}
 
 fn has_rows(connection: &Connection, table: &str, count: u32) -> rusqlite::Result<bool> {
     connection.prepare_cached(&format!("SELECT 1 FROM {table} LIMIT 1 OFFSET ?1"))?.exists([count - 1])
 }
 
-/// Makes the index or adds one batch to it, in a transaction. Whether there was anything to do.
-///
-/// A busy writer waits for a full batch, which costs about half as much for each message as the smallest one.
+/// One transaction's work on the index.
+enum Step {
+    TakeOver,
+    Create,
+    AddForum(u32),
+    IndexBatch,
+}
+
+/// Does the next piece of work on the index, in a transaction. Returns whether there was any.
 pub fn step(connection: &mut Connection, is_busy: bool) -> rusqlite::Result<bool> {
-    let exists = exists(connection)?;
-    let batch_min = if is_busy { BATCH_MAX } else { BATCH_MIN };
-    let (table, count) = if exists { ("search_queue", batch_min) } else { ("tbl_ssshout", MESSAGES_MIN) };
-    if !has_rows(connection, table, count)? {
-        return Ok(false);
+    let Some(step) = next_step(connection, is_busy)? else { return Ok(false) };
+    carry_out(connection, &step).map(|()| true)
+}
+
+fn next_step(connection: &Connection, is_busy: bool) -> rusqlite::Result<Option<Step>> {
+    if search_tables::exist(connection, EARLIER)? {
+        return Ok(Some(Step::TakeOver));
     }
+    if !search_tables::exist(connection, CURRENT)? {
+        return Ok(has_rows(connection, "tbl_ssshout", LONG_FORUM_MESSAGES)?.then_some(Step::Create));
+    }
+    if let Some(forum) = search_tables::due_forum(connection)? {
+        return Ok(Some(Step::AddForum(forum)));
+    }
+    // A busy writer waits for a full batch, which costs about half as much for each message as the smallest one.
+    let batch_min = if is_busy { BATCH_MAX } else { BATCH_MIN };
+    Ok(has_rows(connection, "word_queue", batch_min)?.then_some(Step::IndexBatch))
+}
+
+fn carry_out(connection: &mut Connection, step: &Step) -> rusqlite::Result<()> {
     let transaction = connection.transaction_with_behavior(TransactionBehavior::Immediate)?;
-    if exists { index_batch(&transaction) } else { transaction.execute_batch(TABLES) }?;
-    transaction.commit().map(|()| true)
+    match step {
+        Step::TakeOver => search_tables::take_over(&transaction)?,
+        Step::Create => search_tables::create(&transaction)?,
+        Step::AddForum(forum) => search_tables::add_forum(&transaction, *forum)?,
+        Step::IndexBatch => index_batch(&transaction)?,
+    }
+    transaction.commit()
 }
 
 /// Gives [`SETTINGS`] to an index that lacks them, because it is new or an earlier release has made it.
 fn configure(connection: &Connection) -> rusqlite::Result<()> {
-    let sql = "SELECT 1 FROM search_index_config WHERE k = 'hashsize'";
+    let sql = "SELECT 1 FROM word_index_config WHERE k = 'hashsize'";
     let is_configured = connection.prepare_cached(sql)?.exists([])?;
     if is_configured { Ok(()) } else { connection.execute_batch(SETTINGS) }
 }
@@ -88,15 +93,15 @@ fn index_batch(connection: &Connection) -> rusqlite::Result<()> {
     configure(connection)?;
 
     let mut statement = connection.prepare_cached(
-        "SELECT id, int_layer_id, var_shouted, var_username FROM search_queue LEFT JOIN tbl_ssshout ON int_ssshout_id = id \
-         ORDER BY id LIMIT ?1",
+        "SELECT id, forum, var_shouted FROM word_queue LEFT JOIN tbl_ssshout ON int_ssshout_id = id \
+         LEFT JOIN word_forums ON forum = int_layer_id AND is_indexed ORDER BY id LIMIT ?1",
     )?;
     let (mut queued, mut batch, mut bytes) = (statement.query([BATCH_MAX])?, Vec::new(), 0);
     while bytes < BATCH_BYTES_MAX
         && let Some(row) = queued.next()?
     {
         let tokens = match row.get(1)? {
-            Some(forum) => Some(entry(forum, row.get_ref(3)?.as_str()?, row.get_ref(2)?.as_str()?)),
+            Some(forum) => Some(tokens_of(forum, row.get_ref(2)?.as_str()?)),
             None => None,
         };
         bytes += tokens.as_ref().map_or(0, String::len);
@@ -104,25 +109,27 @@ fn index_batch(connection: &Connection) -> rusqlite::Result<()> {
     }
     drop(queued);
     // All deletions come first, because FTS5 ends its segment when it is given an id a second time.
-    let mut delete = connection.prepare_cached("DELETE FROM search_index WHERE rowid = ?1")?;
+    let mut delete = connection.prepare_cached("DELETE FROM word_index WHERE rowid = ?1")?;
     batch.iter().try_for_each(|(id, _)| delete.execute([id]).map(drop))?;
-    let mut insert = connection.prepare_cached("INSERT INTO search_index (rowid, tokens) VALUES (?1, ?2)")?;
+    let mut insert = connection.prepare_cached("INSERT INTO word_index (rowid, tokens) VALUES (?1, ?2)")?;
     for (id, tokens) in batch.iter().filter(|(_, tokens)| tokens.is_some()) {
         insert.execute(params![id, tokens])?;
     }
-    connection.execute("DELETE FROM search_queue WHERE id <= ?1", [batch.last().map(|(id, _)| id)]).map(drop)
+    connection.execute("DELETE FROM word_queue WHERE id <= ?1", [batch.last().map(|(id, _)| id)]).map(drop)
 }
 
 /// Takes the tokens of changed and deleted messages out of the index. FTS5 only marks them until it merges their segments.
-pub fn purge(connection: &Connection) -> rusqlite::Result<()> {
-    if !exists(connection)? {
+pub fn purge(connection: &mut Connection) -> rusqlite::Result<()> {
+    if search_tables::exist(connection, EARLIER)? {
+        carry_out(connection, &Step::TakeOver)?;
+    }
+    if !search_tables::exist(connection, CURRENT)? {
         return Ok(());
     }
     // The first run may only finish a merge that had begun before the deletion.
-    let optimize = "INSERT INTO search_index (search_index) VALUES ('optimize')";
-    connection.execute_batch(&format!(
-        "DELETE FROM search_index WHERE rowid IN search_queue; {optimize}; {optimize}"
-    ))
+    let optimize = "INSERT INTO word_index (word_index) VALUES ('optimize')";
+    connection
+        .execute_batch(&format!("DELETE FROM word_index WHERE rowid IN word_queue; {optimize}; {optimize}"))
 }
 
 /// As [`rows::older`], without messages that cannot have all words of `normalized`.
@@ -133,7 +140,7 @@ pub fn candidates(
     limit: usize,
     visit: &mut dyn FnMut(v1::MessageStored) -> bool,
 ) -> rusqlite::Result<()> {
-    if !exists(connection)? {
+    if !search_tables::has_forum(connection, forum)? {
         return rows::older(connection, (forum, before), limit, visit);
     }
     let query = query_of(forum, normalized);
@@ -148,16 +155,10 @@ pub fn candidates(
 /// The condition that suits the number of candidates.
 fn filter(connection: &Connection, query: &str) -> rusqlite::Result<String> {
     let nth = format!(
-        "SELECT id FROM search_queue UNION ALL SELECT rowid FROM search_index(?1) LIMIT 1 OFFSET {SORTED_MAX}"
+        "SELECT id FROM word_queue UNION ALL SELECT rowid FROM word_index(?1) LIMIT 1 OFFSET {SORTED_MAX}"
     );
     let are_many = connection.prepare_cached(&nth)?.exists([query])?;
     Ok(format!("{} AND {BELOW}", if are_many { IN_ORDER } else { BY_ID }))
-}
-
-/// The tokens of a message, separated by blanks. Only release 0.2.0 reads the one for the author's name, and a peer may go back to it.
-pub fn entry(forum: u32, name: &str, text: &str) -> String {
-    let [a, b, c, d, ..]: [u8; 32] = Sha256::digest(look_of_name(name)).into();
-    format!("{forum}n{:x}", u32::from_be_bytes([a, b, c, d])) + &tokens_of(forum, text)
 }
 
 /// The characters of a word as the tokenizer keeps them together. Punctuation moves to a private range, where a clash only adds candidates.
@@ -168,7 +169,7 @@ fn letters(word: &str) -> Vec<char> {
 }
 
 /// One token for each place in a word, each behind a blank. They begin with the forum, so that a search reads nothing of other forums.
-fn tokens_of(forum: u32, text: &str) -> String {
+pub fn tokens_of(forum: u32, text: &str) -> String {
     let (mut tokens, prefix) = (String::new(), format!(" {forum}x"));
     for word in normalize::for_search(text).split_whitespace().map(letters) {
         for start in 0..word.len() {
@@ -257,9 +258,10 @@ mod tests {
         let agree = |(rounds, searches): (Vec<Vec<Edit>>, Vec<(prop::sample::Index, _, _)>)| {
             let mut connection = Connection::open_in_memory().unwrap();
             super::super::schema::prepare(&mut connection).unwrap();
-            connection.execute_batch(TABLES).unwrap();
+            search_tables::create(&connection).unwrap();
             let mut texts = vec!["ab".to_owned()];
             for round in rounds {
+                search_tables::add_forum(&connection, FORUM).unwrap();
                 index_batch(&connection).unwrap();
                 let change = |(id, text): &Edit| {
                     let forum = if id % 5 == 0 { 17 } else { FORUM };
@@ -301,7 +303,7 @@ mod tests {
             assert_eq!(found(&connect(dir.path()), "rhubarb", true).0, [9000, 1]);
         }
         let connection = connect(dir.path());
-        assert_eq!((steps, found(&connection, "hub", true)), (7, (vec![9000, 1], 2)));
+        assert_eq!((steps, found(&connection, "hub", true)), (8, (vec![9000, 1], 2)));
         assert_eq!(found(&connection, "ea", true), (found(&connection, "ea", false).0, 6024));
     }
 
@@ -309,13 +311,14 @@ mod tests {
     fn a_batch_of_ordinary_messages_in_many_forums_makes_one_segment() {
         let dir = tempfile::tempdir().unwrap();
         let mut connection = connect(dir.path());
-        connection.execute_batch(TABLES).unwrap();
+        search_tables::create(&connection).unwrap();
         let text = "an ordinary line of chat, neither long nor short, about tea and rhubarb";
         let messages: Vec<_> = (1..=BATCH_MAX).map(|id| message(id, id % 500, text)).collect();
         write(&mut connection, &messages);
+        (0..500).try_for_each(|forum| search_tables::add_forum(&connection, forum)).unwrap();
 
         assert!(step(&mut connection, false).unwrap());
-        let sql = "SELECT count(DISTINCT segid) FROM search_index_idx";
+        let sql = "SELECT count(DISTINCT segid) FROM word_index_idx";
         assert_eq!(connection.query_row(sql, [], |row| row.get(0)), Ok(1));
     }
 
@@ -326,10 +329,89 @@ mod tests {
         {
             let dir = tempfile::tempdir().unwrap();
             let mut connection = connect(dir.path());
-            connection.execute_batch(TABLES).unwrap();
+            search_tables::create(&connection).unwrap();
             write(&mut connection, &filler(queued));
+            search_tables::add_forum(&connection, FORUM).unwrap();
             assert_eq!(step(&mut connection, is_busy), Ok(is_indexed), "{queued} messages");
         }
+    }
+
+    /// Does all work on the index, and returns how many messages of each forum it then has.
+    fn indexed(connection: &mut Connection) -> Vec<(u32, u32)> {
+        while step(connection, false).unwrap() {}
+        index_batch(connection).unwrap();
+        let sql = "SELECT int_layer_id, count(*) FROM tbl_ssshout WHERE int_ssshout_id IN (SELECT rowid FROM word_index) \
+                   GROUP BY int_layer_id";
+        let mut statement = connection.prepare(sql).unwrap();
+        statement.query_map([], |row| Ok((row.get(0)?, row.get(1)?))).unwrap().map(Result::unwrap).collect()
+    }
+
+    #[test]
+    fn a_forum_is_indexed_from_the_message_that_makes_it_long_until_it_is_empty() {
+        let dir = tempfile::tempdir().unwrap();
+        let mut connection = connect(dir.path());
+        let rare = vec![message(1, FORUM, "Rhubarb"), message(2, 17, "rhubarb")];
+        write(&mut connection, &[filler(LONG_FORUM_MESSAGES - 2), rare].concat());
+        assert_eq!(indexed(&mut connection), []);
+        assert_eq!(found(&connection, "hub", true), (vec![1], 4095));
+
+        write(&mut connection, &[message(1, FORUM, "Rhubarbs")]);
+        assert_eq!(indexed(&mut connection), [], "an edit is no new message");
+        write(&mut connection, &[message(3, FORUM, "a hub")]);
+        assert_eq!(indexed(&mut connection), [(FORUM, LONG_FORUM_MESSAGES)]);
+        assert_eq!(found(&connection, "hub", true), (vec![3, 1], 2));
+
+        write(&mut connection, &[Change::MessageRemoved(3, FORUM), message(1, FORUM, "tea")]);
+        assert_eq!(indexed(&mut connection), [(FORUM, LONG_FORUM_MESSAGES - 1)]);
+        assert_eq!(found(&connection, "hub", true), (vec![], 0));
+
+        connection.execute("DELETE FROM tbl_ssshout WHERE int_layer_id = ?1", [FORUM]).unwrap();
+        write(&mut connection, &[message(1, FORUM, "hub")]);
+        assert_eq!(indexed(&mut connection), []);
+        assert_eq!(found(&connection, "hub", true), (vec![1], 1));
+    }
+
+    /// Indexes all forums as release 0.4.0 does, which also stores a token for the author's name.
+    fn index_as_earlier_release(connection: &Connection) {
+        let tables = "
+            CREATE VIRTUAL TABLE search_index USING fts5(tokens, content = '', contentless_delete = 1, detail = none, tokenize = 'ascii');
+            CREATE TABLE search_queue (id INTEGER PRIMARY KEY) STRICT;
+            CREATE TRIGGER search_insert AFTER INSERT ON tbl_ssshout BEGIN
+                INSERT INTO search_queue VALUES (new.int_ssshout_id) ON CONFLICT DO NOTHING;
+            END;
+            BEGIN";
+        connection.execute_batch(tables).unwrap();
+        for row in rows::all_messages(connection).unwrap().query_map([], rows::read_message).unwrap() {
+            let row = row.unwrap();
+            let tokens = format!("{}nabc{}", row.forum_id, tokens_of(row.forum_id, &row.text));
+            connection
+                .execute("INSERT INTO search_index (rowid, tokens) VALUES (?1, ?2)", params![row.id, tokens])
+                .unwrap();
+        }
+        connection.execute_batch("COMMIT").unwrap();
+    }
+
+    #[test]
+    fn a_downgrade_empties_the_index_and_an_upgrade_keeps_the_long_forums_of_the_earlier_one() {
+        let dir = tempfile::tempdir().unwrap();
+        let mut connection = connect(dir.path());
+        let rare = vec![message(1, FORUM, "Rhubarb"), message(2, 17, "rhubarb")];
+        write(&mut connection, &[filler(LONG_FORUM_MESSAGES - 1), rare].concat());
+        assert_eq!(indexed(&mut connection), [(FORUM, LONG_FORUM_MESSAGES)]);
+        super::super::disk::write_group(&mut connection, &[], 2).unwrap();
+        assert_eq!(found(&connection, "hub", true), (vec![1], 1), "this release moves the cursor too");
+
+        rows::set_cursor(&connection, 3).unwrap();
+        assert_eq!(has_rows(&connection, "word_index", 1), Ok(false));
+        assert_eq!(found(&connection, "hub", true), (vec![1], 4096));
+        index_as_earlier_release(&connection);
+        rows::write(&connection, &message(3, FORUM, "a hub")).unwrap();
+
+        assert!(step(&mut connection, false).unwrap());
+        assert_eq!(found(&connection, "hub", true), (vec![3, 1], 2), "one step is enough");
+        assert_eq!(search_tables::exist(&connection, EARLIER), Ok(false));
+        assert_eq!(indexed(&mut connection), [(FORUM, LONG_FORUM_MESSAGES + 1)]);
+        assert_eq!(index_damage::agrees(&connection, FORUM), Ok(true));
     }
 
     #[test]
@@ -347,7 +429,8 @@ mod tests {
         // Normalised, these letters are in the index alone.
         store
             .write(
-                [filler(MESSAGES_MIN), vec![message(1, FORUM, "ЖЮЯ"), message(2, FORUM, "ΨΩΦ")]].concat(),
+                [filler(LONG_FORUM_MESSAGES), vec![message(1, FORUM, "ЖЮЯ"), message(2, FORUM, "ΨΩΦ")]]
+                    .concat(),
                 1,
             )
             .unwrap();

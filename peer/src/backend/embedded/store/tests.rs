@@ -402,3 +402,30 @@ fn free_pages_that_are_not_returned_do_not_count_as_used() {
     let store = Store::open(dir.path(), WriteMode::WhenTold).unwrap();
     assert!(store.disk_bytes() + MIB < file_bytes(dir.path()));
 }
+
+#[tokio::test]
+async fn a_writer_that_gathers_commits_by_itself_and_loses_nothing_at_its_close() {
+    let dir = tempfile::tempdir().unwrap();
+    let store = Store::open(dir.path(), WriteMode::Thread).unwrap();
+    store.allow_gathering();
+    let mut durable = store.durable_changed();
+    let write_many = |record: u32| {
+        let messages = (1..=200).map(|number| message(record * 200 + number, 1)).collect();
+        store.write(messages, record.into()).unwrap();
+    };
+
+    // Each batch keeps the writer busy, and nobody hurries it.
+    for record in 1..=3 {
+        write_many(record);
+        durable.wait_for(|through| *through == u64::from(record)).await.unwrap();
+    }
+    write_many(4);
+    store.wait_durable(4).unwrap();
+    write_many(5);
+    store.close();
+    drop(store);
+
+    let store = Store::open(dir.path(), WriteMode::Thread).unwrap();
+    assert_eq!(store.durable(), 5);
+    assert_eq!(store.load_forum(178, 2000).unwrap().messages.len(), 1000);
+}

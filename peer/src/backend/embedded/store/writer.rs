@@ -80,6 +80,7 @@ impl Writer {
             moved: Condvar::new(),
             hurried: Condvar::new(),
             is_abandoned: AtomicBool::new(false),
+            may_gather: AtomicBool::new(false),
             queued: AtomicUsize::new(0),
             queued_through: AtomicU64::new(cursor),
             slack_bytes: AtomicU64::new(u64::MAX),
@@ -96,6 +97,7 @@ impl Writer {
             rebuilds_index: false,
             index_rests: 0,
             is_busy: false,
+            gathers: false,
             reclaimer: Reclaimer::default(),
             shared: Arc::clone(&shared),
             moved,
@@ -225,6 +227,11 @@ impl Writer {
             disk.lock().write_queued();
         }
         self.check()
+    }
+
+    /// Lets the thread gather larger transactions while it is busy.
+    pub fn allow_gathering(&self) {
+        self.shared.may_gather.store(true, Ordering::Relaxed);
     }
 
     /// Sets how large the log and the free pages may each stay.

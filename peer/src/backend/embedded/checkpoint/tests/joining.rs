@@ -205,6 +205,52 @@ fn a_dropped_forum_goes_whole_and_no_other_one_loses_a_row() {
     }
 }
 
+/// A restore brings a closed forum back under a new id, and its messages keep their ids.
+#[test]
+fn rows_of_a_dropped_forum_give_way_to_messages_with_their_ids() {
+    const RESTORED: u32 = FORUM + 1;
+    // Deleting so many takes several transactions.
+    const MESSAGES: u32 = 5000;
+    let messages = (1..=MESSAGES).rev().map(|id| in_forum(RESTORED, message(id, "restored")));
+    let rows = Vec::from_iter([forum_row(RESTORED)].into_iter().chain(messages));
+    for mode in MODES {
+        let source = Peer::new(mode);
+        source.apply(6000, Some(RESTORED), &rows, false);
+        let after_drop = || {
+            let peer = Peer::new(mode);
+            peer.fill(MESSAGES);
+            peer.backend.drop_forum(forum_id(FORUM)).unwrap();
+            peer
+        };
+
+        let by_log = after_drop();
+        by_log.apply(6000, Some(RESTORED), &rows, false);
+        assert_eq!(by_log.digest_of(RESTORED), source.digest_of(RESTORED));
+
+        let checkpoint = source.export(Scope::Forum(forum_id(RESTORED)), 6000);
+        let by_checkpoint = after_drop();
+        by_checkpoint.backend.begin_joining(forum_id(RESTORED), task(5999)).unwrap();
+        by_checkpoint.install(&checkpoint).unwrap();
+        assert_eq!(by_checkpoint.digest_of(RESTORED), source.digest_of(RESTORED));
+    }
+}
+
+#[test]
+fn rows_of_a_kept_forum_give_way_only_to_what_the_log_brings_back() {
+    const RESTORED: u32 = FORUM + 1;
+    let rows = [forum_row(RESTORED), in_forum(RESTORED, message(2, "restored"))];
+    let source = Peer::new(WriteMode::WhenTold);
+    source.apply(10, Some(RESTORED), &rows, false);
+    let peer = Peer::new(WriteMode::WhenTold);
+    peer.fill(3);
+    peer.backend.keep_forum(forum_id(FORUM)).unwrap();
+
+    peer.apply(10, Some(RESTORED), &rows, false);
+    assert_eq!(peer.digest_of(RESTORED), source.digest_of(RESTORED));
+    let kept = peer.backend.forum_rows(forum_id(FORUM), None, 10).unwrap().messages;
+    assert_eq!(Vec::from_iter(kept.iter().map(|row| row.id)), [3, 1]);
+}
+
 #[test]
 fn a_forum_dropped_and_invited_again_in_one_breath_is_whole() {
     for mode in MODES {

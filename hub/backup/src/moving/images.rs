@@ -1,0 +1,324 @@
+//! *Adopts* the images of an AtomJump server: they become uploads of the imported messages that show them, under their old names.
+//!
+//! From then on they are like any upload. Those of private messages stay on trusted peers, and each goes with its last message.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs, io,
+    path::Path,
+};
+
+use bytes::Bytes;
+use futures::{StreamExt, TryStreamExt, stream};
+use loop_admin::{Admin, AdminError};
+use loop_proto::{
+    content::{ContentHash, FILES_PER_COMMAND_MAX},
+    extension::ADOPTED_MAX,
+    uploads::{UNNAMED_PATH, UPLOAD_BYTES_MAX, UploadName, Variant, public_path_in, without_mount},
+    v1,
+};
+use serde::Serialize;
+use sha2::{Digest, Sha256};
+
+use crate::{
+    folder::unreadable, import::patiently, make::files::list_images, progress::Progress,
+    restore::files::piece,
+};
+
+/// So many forums are read at once, and so many images uploaded. A hub takes four uploads.
+const AT_ONCE: usize = 3;
+
+/// Where the files of the images are.
+#[derive(Clone, Copy)]
+pub enum ImageFiles<'a> {
+    /// They are in this folder, which was the old server's `images/im`.
+    Folder(&'a Path),
+    /// They were published with `hubctl static publish`.
+    Published,
+}
+
+/// What has become of the images that imported messages show. Lists have paths, such as `/images/im/upl7-123.jpg`.
+#[derive(Debug, Default, Serialize)]
+pub struct AdoptionReport {
+    /// So many images were adopted by this run.
+    pub adopted: u64,
+    /// Of these, so many are shown only by private messages or in closed forums.
+    pub private: u64,
+    /// The hubs had so many imported images before this run.
+    pub adopted_earlier: u64,
+    /// These have only their small size, because both together exceed the limit of an image.
+    pub without_large_size: Vec<String>,
+    /// These are left out, because even their small size exceeds it.
+    pub too_large: Vec<String>,
+    /// There is no file for these.
+    pub missing: Vec<String>,
+    /// So many are left out, because they have been erased here.
+    pub erased: u64,
+    /// So many published files were removed, because they are uploads now.
+    pub unpublished: u64,
+    /// These files have the name of an upload and stay published, although no message shows them.
+    pub published_unshown: Vec<String>,
+}
+
+impl AdoptionReport {
+    /// Returns why the result needs the operator's attention.
+    pub fn problem(&self) -> Option<String> {
+        if self.adopted + self.adopted_earlier == 0 && !self.missing.is_empty() {
+            return Some("no image was adopted, because none of their files was found".to_owned());
+        }
+        (!self.too_large.is_empty()).then(|| {
+            "some images are too large: scale their files to less than 1 MiB, and run `hubctl adopt-images DIR`".to_owned()
+        })
+    }
+}
+
+/// The messages that show one image.
+#[derive(Default)]
+struct Showing {
+    messages: Vec<v1::NamingMessage>,
+    /// A public message of this forum is among them.
+    public_in: Option<u32>,
+}
+
+/// An image whose files have been read. They are the small size and the large one.
+struct Loaded {
+    image: v1::AdoptedImage,
+    files: [Bytes; 2],
+}
+
+/// Adopts each image that a message shows and the hubs do not have. It can be repeated, and then goes on where it stopped.
+pub async fn adopt_images(
+    admin: &Admin,
+    files: ImageFiles<'_>,
+    progress: Progress,
+) -> Result<AdoptionReport, AdminError> {
+    let wanted = Vec::from_iter(find(admin, progress).await?);
+    let published = published_images(admin).await?;
+    let adopted_earlier = image_names(admin).await?.len() as u64;
+    let report = AdoptionReport { adopted_earlier, ..Default::default() };
+    let mut adoption = Adoption { admin, files, published, report };
+
+    let done = progress("adopting images", wanted.len() as u64);
+    for some in wanted.chunks(ADOPTED_MAX) {
+        adoption.adopt(some).await?;
+        done.add(some.len() as u64);
+    }
+    adoption.unpublish().await?;
+    Ok(adoption.report)
+}
+
+/// Returns whether these files are those of an imported server: messages show such images, or one of the files has been erased here.
+pub async fn belong_to_an_import(
+    admin: &Admin,
+    files: &[&Path],
+    progress: Progress,
+) -> Result<bool, AdminError> {
+    if !image_names(admin).await?.is_empty() || !find(admin, progress).await?.is_empty() {
+        return Ok(true);
+    }
+    let entries = admin.site_entries().await?.into_iter().flat_map(|page| page.entries);
+    let erased: BTreeSet<_> = entries
+        .filter_map(|entry| match entry.value {
+            Some(v1::site_entry::Value::DeletedFile(file)) => ContentHash::from_bytes(&file.sha256),
+            _ => None,
+        })
+        .collect();
+    for file in files {
+        let bytes = fs::read(file).map_err(|error| unreadable(file, &error))?;
+        if erased.contains(&hash_of(&bytes)) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// Returns the names of the imported images that the hubs have.
+async fn image_names(admin: &Admin) -> Result<BTreeSet<UploadName>, AdminError> {
+    let name = |image: v1::Upload| Some(UploadName::of_wire(&image.name?)).filter(|name| name.is_imported());
+    Ok(BTreeSet::from_iter(list_images(admin, name).await?))
+}
+
+/// Reads all forums. An image must know all its messages, so a forum that cannot be read is an error.
+async fn find(admin: &Admin, progress: Progress) -> Result<BTreeMap<UploadName, Showing>, AdminError> {
+    let (forums, _) = admin.forums(None, u32::MAX).await?;
+    let done = progress("looking for images in forums", forums.len() as u64);
+    let mut searches = stream::iter(&forums).map(|forum| find_in(admin, forum.forum_id)).buffered(AT_ONCE);
+    let mut all = BTreeMap::<_, Showing>::new();
+    while let Some((forum_id, found)) = searches.try_next().await? {
+        for v1::ShownImage { name, message_id, is_public } in found {
+            let showing = all.entry(UploadName::of_wire(&name.unwrap_or_default())).or_default();
+            showing.messages.push(v1::NamingMessage { message_id, forum_id });
+            showing.public_in = showing.public_in.or(is_public.then_some(forum_id));
+        }
+        done.add(1);
+    }
+    Ok(all)
+}
+
+async fn find_in(admin: &Admin, forum: u32) -> Result<(u32, Vec<v1::ShownImage>), AdminError> {
+    let mut found = Vec::new();
+    let mut after = 0;
+    loop {
+        let page = patiently(true, || admin.find_images(forum, after)).await?;
+        if page.is_unreachable {
+            return Err(AdminError::Unfinished(format!(
+                "no image was adopted, because no connected peer has an intact copy of f{forum}: see `hubctl check`, and run this again"
+            )));
+        }
+        found.extend(page.images);
+        after = page.next;
+        if after == 0 {
+            return Ok((forum, found));
+        }
+    }
+}
+
+/// Returns the paths of the published files that have the name of an upload, by that upload's own path.
+async fn published_images(admin: &Admin) -> Result<BTreeMap<String, Vec<String>>, AdminError> {
+    let mut images = BTreeMap::<_, Vec<_>>::new();
+    for path in admin.content("").await?.into_iter().filter_map(|info| Some(info.entry?.path)) {
+        if let Some(own) = without_mount(&path) {
+            images.entry(own.to_owned()).or_default().push(path);
+        }
+    }
+    Ok(images)
+}
+
+struct Adoption<'a> {
+    admin: &'a Admin,
+    files: ImageFiles<'a>,
+    /// This is what [`published_images`] has returned.
+    published: BTreeMap<String, Vec<String>>,
+    report: AdoptionReport,
+}
+
+impl Adoption<'_> {
+    async fn adopt(&mut self, wanted: &[(UploadName, Showing)]) -> Result<(), AdminError> {
+        let mut loaded = Vec::new();
+        for (name, showing) in wanted {
+            loaded.extend(self.load(*name, showing).await?);
+        }
+        let count = loaded.len();
+        self.drop_blocked(&mut loaded).await?;
+
+        let uploads = stream::iter(loaded).map(|one| upload(self.admin, one)).buffered(AT_ONCE);
+        let mut images: Vec<_> = uploads.try_collect().await?;
+        let skipped = patiently(true, || self.admin.adopt_images(images.clone())).await?;
+        images.retain(|image| name_of(image).is_some_and(|name| !skipped.contains(&name)));
+
+        self.report.erased += (count - images.len()) as u64;
+        self.report.adopted += images.len() as u64;
+        self.report.private += images.iter().filter(|image| image.public_in == 0).count() as u64;
+        Ok(())
+    }
+
+    /// Reads both sizes of an image. A size without a file is replaced by the other one.
+    async fn load(&mut self, name: UploadName, showing: &Showing) -> Result<Option<Loaded>, AdminError> {
+        let path = name.path(Variant::Small);
+        let large = self.read(&name.path(Variant::Large)).await?;
+        let Some(small) = self.read(&path).await?.or_else(|| large.clone()) else {
+            self.report.missing.push(path);
+            return Ok(None);
+        };
+        let fits = |large: &Bytes| (small.len() + large.len()) as u64 <= UPLOAD_BYTES_MAX;
+        let large = match large {
+            Some(large) if fits(&large) => large,
+            _ if !fits(&small) => {
+                self.report.too_large.push(path);
+                return Ok(None);
+            }
+            unfit => {
+                self.report.without_large_size.extend(unfit.map(|_| path));
+                small.clone()
+            }
+        };
+
+        let file = |bytes: &Bytes| {
+            Some(v1::UploadFile {
+                sha256: hash_of(bytes).to_bytes(),
+                size: bytes.len() as u64,
+                holders: Vec::new(),
+            })
+        };
+        let upload = v1::Upload {
+            name: Some(name.to_wire()),
+            small: file(&small),
+            large: file(&large),
+            messages: showing.messages.iter().take(ADOPTED_MAX).copied().collect(),
+            pinned: showing.messages.len() > ADOPTED_MAX,
+            ..Default::default()
+        };
+        let image = v1::AdoptedImage { upload: Some(upload), public_in: showing.public_in.unwrap_or(0) };
+        Ok(Some(Loaded { image, files: [small, large] }))
+    }
+
+    /// Returns the bytes of the file with this path, if there is one and it is not empty.
+    async fn read(&self, path: &str) -> Result<Option<Bytes>, AdminError> {
+        let bytes = match (self.files, self.published.get(path)) {
+            (ImageFiles::Published, Some(paths)) => self.admin.read_content(&paths[0]).await?,
+            (ImageFiles::Published, None) => Bytes::new(),
+            (ImageFiles::Folder(dir), _) => {
+                let file = dir.join(Path::new(path).file_name().unwrap_or_default());
+                match fs::read(&file) {
+                    Err(error) if error.kind() == io::ErrorKind::NotFound => Bytes::new(),
+                    read => read.map_err(|error| unreadable(&file, &error))?.into(),
+                }
+            }
+        };
+        Ok(Some(bytes).filter(|bytes| !bytes.is_empty()))
+    }
+
+    /// No peer may get the bytes of an image that an operator has blocked.
+    async fn drop_blocked(&self, loaded: &mut Vec<Loaded>) -> Result<(), AdminError> {
+        let unnamed = |one: &Loaded| Some(v1::Upload { messages: Vec::new(), ..one.image.upload.clone()? });
+        let request = v1::ImportRequest {
+            part: piece(loaded.iter().filter_map(unnamed).collect()),
+            state: Bytes::new(),
+        };
+        if let Some(taken) = patiently(true, || self.admin.select_images(request.clone())).await? {
+            loaded.retain(|one| taken.uploads.iter().any(|upload| upload.name == name_of(&one.image)));
+        }
+        Ok(())
+    }
+
+    /// Removes the published files that are uploads now. Volunteers may have those, and no erasure would reach them.
+    async fn unpublish(&mut self) -> Result<(), AdminError> {
+        if self.published.is_empty() {
+            return Ok(());
+        }
+        let uploads = image_names(self.admin).await?;
+        let mut paths = Vec::new();
+        for (own, published) in &self.published {
+            let Some((name, _)) = UploadName::of_path(own) else { continue };
+            if uploads.contains(&name) {
+                paths.extend_from_slice(published);
+            } else if !self.report.too_large.contains(&name.path(Variant::Small)) {
+                self.report.published_unshown.extend_from_slice(published);
+            }
+        }
+        for some in paths.chunks(FILES_PER_COMMAND_MAX) {
+            self.admin.remove_content(some.to_vec()).await?;
+        }
+        self.report.unpublished = paths.len() as u64;
+        Ok(())
+    }
+}
+
+/// Gives both files to peers. The path tells the hub whether volunteers may have them.
+async fn upload(admin: &Admin, Loaded { mut image, files }: Loaded) -> Result<v1::AdoptedImage, AdminError> {
+    let path = if image.public_in == 0 { UNNAMED_PATH.to_owned() } else { public_path_in(image.public_in) };
+    let upload = image.upload.get_or_insert_default();
+    for (file, bytes) in [&mut upload.small, &mut upload.large].into_iter().flatten().zip(files) {
+        file.holders =
+            patiently(true, || admin.upload_content(&path, hash_of(&bytes), bytes.clone())).await?;
+    }
+    Ok(image)
+}
+
+fn name_of(image: &v1::AdoptedImage) -> Option<v1::UploadName> {
+    image.upload.as_ref()?.name
+}
+
+fn hash_of(bytes: &[u8]) -> ContentHash {
+    ContentHash(Sha256::digest(bytes).into())
+}

@@ -1,0 +1,57 @@
+//! The arguments of `hubctl move-in`, `hubctl move-out` and `hubctl plugin-texts`.
+
+use std::path::PathBuf;
+
+use clap::{Args, ValueEnum};
+use loop_peer::{backend::embedded::TextEncoding, zone::Zone};
+
+#[derive(Clone, Debug, Args)]
+#[non_exhaustive]
+pub struct MoveInArgs {
+    /// The dump of the old server's database: a file, a folder or an archive
+    #[arg(value_name = "DUMP")]
+    pub dump: PathBuf,
+    /// The old server's folder `images/im`
+    #[arg(long, value_name = "DIR")]
+    pub images: Option<PathBuf>,
+    /// The time zone of the old server's database, whose dates are local: a name (Europe/Berlin) or an offset (+02:00)
+    #[arg(long, value_name = "ZONE", allow_hyphen_values = true)]
+    pub time_zone: Zone,
+    /// The database to read, if the dump has several with AtomJump's tables
+    #[arg(long, value_name = "NAME")]
+    pub database: Option<String>,
+    /// The dump's encoding, such as windows-1252, if it is neither UTF-8, UTF-16 nor what the dump says
+    #[arg(long, value_name = "NAME")]
+    pub encoding: Option<TextEncoding>,
+    /// Repair UTF-8 that was encoded twice, by latin1 columns or by PowerShell
+    #[arg(long)]
+    pub repair_text: bool,
+    /// Import the dump although there are warnings about it
+    #[arg(long)]
+    pub accept_warnings: bool,
+    /// Where the progress is kept. It needs about three times the dump's size for a while
+    #[arg(long, value_name = "DIR", default_value = "loop-move-in")]
+    pub work_dir: PathBuf,
+}
+
+#[derive(Clone, Debug, Args)]
+#[non_exhaustive]
+pub struct MoveOutArgs {
+    /// A new folder
+    #[arg(value_name = "DIR")]
+    pub dir: PathBuf,
+    /// The time zone of AtomJump's database, whose dates are local: a name (Europe/Berlin) or an offset (+02:00)
+    #[arg(long, value_name = "ZONE", allow_hyphen_values = true, default_value = "UTC")]
+    pub time_zone: Zone,
+    /// Also write private messages and closed forums, although AtomJump does not protect them well
+    #[arg(long)]
+    pub with_private: bool,
+}
+
+/// The position of a switch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+#[non_exhaustive]
+pub enum Switch {
+    On,
+    Off,
+}

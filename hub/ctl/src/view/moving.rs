@@ -1,0 +1,179 @@
+//! What has become of a move from or to an AtomJump server, and whether plugins may change texts.
+
+use loop_backup::{AdoptionReport, MoveInReport, MoveOutReport};
+use loop_proto::v1;
+use serde::Serialize;
+
+use super::{View, dash};
+use crate::table::{Width, clean};
+
+/// A text names so many images or forums of one kind. The JSON has them all.
+const NAMED_MAX: usize = 20;
+
+/// Returns a heading with its items, or nothing if there are none.
+pub(super) fn section(heading: &str, items: impl IntoIterator<Item = String>, width: Width) -> String {
+    let items: String = items.into_iter().map(|item| width.wrap(&format!("- {item}"), 2)).collect();
+    if items.is_empty() { items } else { format!("\n{heading}\n{items}") }
+}
+
+/// Returns the first items, and says how many follow.
+pub(super) fn some_of(items: &[String]) -> String {
+    let named = items[..items.len().min(NAMED_MAX)].join(", ");
+    match items.len().saturating_sub(NAMED_MAX) {
+        0 => named,
+        more => format!("{named}, and {more} more, which --json lists"),
+    }
+}
+
+fn images_taken(report: &AdoptionReport) -> String {
+    let earlier = match report.adopted_earlier {
+        0 => String::new(),
+        count => format!(", and {count} that were here already"),
+    };
+    format!("images    {} ({} of them private){earlier}\n", report.adopted, report.private)
+}
+
+fn images_left_out(report: &AdoptionReport) -> Vec<String> {
+    let listed = |paths: &[String], what: &str| {
+        (!paths.is_empty()).then(|| format!("{what} ({}): {}", paths.len(), some_of(paths)))
+    };
+    let items = [
+        listed(&report.missing, "Images that messages show, and that have no file"),
+        listed(&report.too_large, "Images of more than 1 MiB"),
+        listed(&report.without_large_size, "The large size of images that have more than 2 MiB with it"),
+        (report.erased > 0).then(|| format!("Images that have been erased here ({})", report.erased)),
+    ];
+    items.into_iter().flatten().collect()
+}
+
+fn still_published(report: &AdoptionReport) -> Option<String> {
+    (!report.published_unshown.is_empty()).then(|| {
+        format!(
+            "No message shows these published images, so they may be those of deleted messages. Remove them with \
+             `hubctl static remove PATH…`: {}",
+            some_of(&report.published_unshown)
+        )
+    })
+}
+
+impl View for AdoptionReport {
+    fn text_within(&self, _now_ms: u64, width: Width) -> String {
+        let mut text = images_taken(self);
+        text.extend(
+            (self.unpublished > 0).then(|| format!("{} published files are uploads now\n", self.unpublished)),
+        );
+        text + &section("Left out:", images_left_out(self), width)
+            + &section("Next:", still_published(self), width)
+    }
+}
+
+impl View for MoveInReport {
+    fn text_within(&self, now_ms: u64, width: Width) -> String {
+        let mut text = String::new();
+        if self.imported_earlier || self.rows.imported.is_none() {
+            text += "An earlier run has imported the forums and accounts.\n";
+        }
+        if self.rows.imported.is_some() {
+            text += &self.rows.text_within(now_ms, width);
+        }
+        text.extend(self.images.as_ref().map(images_taken));
+
+        let left_out =
+            self.findings.left_out.iter().cloned().chain(self.images.iter().flat_map(images_left_out));
+        text += &section("Left out:", left_out, width);
+        text += &section("Accepted warnings:", self.findings.warnings.iter().cloned(), width);
+
+        let images = self.awaits_images.then(|| {
+            "Bring the images: run this again with --images DIR, where DIR is the old server's images/im"
+                .to_owned()
+        });
+        let steps = [
+            "Name an owner for each forum, because AtomJump has none: `hubctl forum owner FORUM EMAIL`",
+            "Point the old host name to this server, or forward the old path to it",
+            "Tell people to log in again. Their passwords are the same",
+            "Delete the dump, which has private messages and password hashes",
+        ];
+        let next = images
+            .into_iter()
+            .chain(steps.map(str::to_owned))
+            .chain(self.images.iter().filter_map(still_published));
+        text + &section("Next:", next, width)
+    }
+}
+
+impl View for MoveOutReport {
+    fn text_within(&self, _now_ms: u64, width: Width) -> String {
+        let Self { folder, forums, messages, accounts, images, time_zone, .. } = self;
+        let text = format!(
+            "forums    {forums}\nmessages  {messages}, with dates in the zone {time_zone}\naccounts  {accounts}\nimages    {images}\n"
+        );
+
+        let closed =
+            self.closed_forums.iter().map(|one| format!("f{} ({})", one.forum, dash(&clean(&one.title))));
+        let closed: Vec<_> = closed.collect();
+        let withheld: u64 = self.closed_forums.iter().map(|one| one.messages_left_out).sum();
+        let left_out = [
+            (!closed.is_empty() && !self.with_private).then(|| {
+                format!(
+                    "The {withheld} messages of closed forums, which are locked and empty there: {}",
+                    some_of(&closed)
+                )
+            }),
+            (self.private_left_out > 0).then(|| format!("Private messages ({})", self.private_left_out)),
+            (self.published_left_out > 0).then(|| format!("Published files ({})", self.published_left_out)),
+            Some("The passwords of accounts. People need \"Forgot your password?\"".to_owned()),
+            Some("Owners, sites, bans, held messages and retention, which AtomJump does not have".to_owned()),
+        ];
+        let left_out = left_out.into_iter().flatten().chain(self.lacks.iter().cloned());
+
+        let next = [
+            Some(format!("Load the rows into an AtomJump database without forums or users: `cat {folder}/sql/*.sql | mariadb atomjump`")),
+            Some(format!("Copy the files in {folder}/images/im into AtomJump's folder images/im")),
+            (!closed.is_empty() && self.with_private)
+                .then(|| format!("Give the readers of closed forums their new passwords, which are in {folder}/passwords.txt")),
+            Some("Remove the chat from pages with a support desk or for members only, where AtomJump would open a public one".to_owned()),
+        ];
+        let warning = self.with_private.then(|| {
+            "AtomJump does not reliably keep strangers from private messages and closed forums. Let only people whom you trust reach that server"
+                .to_owned()
+        });
+        text + &section("Left out:", left_out, width)
+            + &section("Warning:", warning, width)
+            + &section("Next:", next.into_iter().flatten(), width)
+    }
+}
+
+/// What `hubctl plugin-texts` shows.
+#[derive(Debug, Serialize)]
+pub struct PluginTextsView {
+    allowed: bool,
+    /// These peers are in `--plugin-peers`.
+    listed: Vec<u32>,
+    /// These are the listed peers that are trusted.
+    trusted: Vec<u32>,
+}
+
+impl From<v1::PluginTextsReply> for PluginTextsView {
+    fn from(reply: v1::PluginTextsReply) -> Self {
+        Self { allowed: reply.is_allowed, listed: reply.listed_peers, trusted: reply.trusted_peers }
+    }
+}
+
+impl View for PluginTextsView {
+    fn text_within(&self, _now_ms: u64, width: Width) -> String {
+        if !self.allowed {
+            return "off: no plugin changes the text of a message\n".to_owned();
+        }
+        if self.listed.is_empty() {
+            return width
+                .wrap("on, but without effect: list a peer in the hubs' --plugin-peers, and trust it", 0);
+        }
+        let line = |peer: &u32| match self.trusted.contains(peer) {
+            true => format!("the plugins of p{peer} may change texts\n"),
+            false => format!(
+                "the plugins of p{peer} may not, until you trust it: `hubctl confine allow p{peer}`\n"
+            ),
+        };
+        format!("on\n{}", self.listed.iter().map(line).collect::<String>())
+    }
+}

@@ -1,0 +1,170 @@
+//! The commands of `secrets.proto`: a rotation, and the smaller revocations.
+
+use std::sync::Arc;
+
+use data_encoding::HEXLOWER;
+use loop_atomjump::encryption::MessageKey;
+use loop_proto::{
+    breakage::Bug,
+    sites::Scope,
+    v1::{self, ArchiveCondition, RejectionCode},
+};
+use ring::hmac;
+
+use super::{
+    super::{
+        evolve::Change,
+        join_codes::CodeStep,
+        level,
+        secrets::MESSAGE_KEYS_MAX,
+        sites::{Entry, Key, Value},
+        state::HubState,
+    },
+    decision::{Decided, Decision, full, malformed, rejection},
+};
+
+/// If operators log out more often than this within the life of a cookie, all logins end instead.
+const ENDED_LOGINS_MAX: usize = 256;
+
+/// The random bytes of one rotation.
+struct Seed(hmac::Key);
+
+impl Seed {
+    /// Returns a secret that reveals neither the seed nor the secret for any other purpose or site.
+    fn derive(&self, purpose: &str, site: Scope) -> [u8; 32] {
+        let tag = hmac::sign(&self.0, &[&site.0, purpose.as_bytes()].concat());
+        tag.as_ref().try_into().expect("SHA-256 has 32 bytes")
+    }
+}
+
+pub(super) fn begin_rotation(state: &HubState) -> Decision {
+    Decision::done(vec![Change::SecretsSet(v1::Secrets { is_unfinished: true, ..state.secrets.clone() })])
+}
+
+pub(super) fn rotate(state: &HubState, command: &v1::RotateSecrets) -> Decided {
+    let old = state.message_key().filter(|_| command.seed.len() == 32).ok_or_else(malformed)?;
+    let seed = Seed(hmac::Key::new(hmac::HMAC_SHA256, &command.seed));
+    let new = MessageKey::new(seed.derive("messages", Scope::GROUP));
+    match old.namesake(&new) {
+        // This is the same command again.
+        Some(known) if known.as_bytes() == new.as_bytes() => return Ok(Decision::done(Vec::new())),
+        Some(_) => return Err(rejection(RejectionCode::NotCaughtUp, 0, 0)),
+        None => {}
+    }
+    let scope = command.scope.unwrap_or_default();
+
+    let mut secrets = v1::Secrets {
+        rotations: state.secrets.rotations.saturating_add(1),
+        rotated_at_ms: state.now.0,
+        pass_key: seed.derive("passes", Scope::GROUP).to_vec().into(),
+        ..with_all_logins_ended(state)
+    };
+    let mut sessions = Vec::from_iter(state.signed_on_sessions(None));
+    let mut entries = Vec::from_iter(state.open_invitations_of_people());
+    if scope.has_new_group_secret {
+        secrets.former_archives = all_copies(state);
+        secrets.peers_renew_from_ms = state.now.0;
+        secrets.is_unfinished = false;
+        sessions.extend(state.account_sessions());
+        entries.extend(state.restored_link_keys());
+    }
+
+    let mut changes = vec![Change::SecretsSet(secrets)];
+    if Bug::FormerKeyDropped.is_on() {
+        changes.push(key_change(new)?);
+    } else if !Bug::RotationKeepsKey.is_on() {
+        changes.push(key_change(new.with_former([old.clone()]))?);
+    }
+    changes.extend(sessions.into_iter().map(Change::SessionEnded));
+    changes.extend(entries.into_iter().map(Change::SiteEntryRemoved));
+    changes.extend(
+        state.open_join_codes().map(|(number, _)| Change::JoinCodeStepped(CodeStep::Revoked(number))),
+    );
+    changes.extend(state.sites.all().flat_map(|site| rotate_site(state, site, &seed, scope)));
+    Ok(Decision::done(changes))
+}
+
+/// The site's `secret` stays, because the hashes of banned addresses and the names of conversations depend on it.
+fn rotate_site(state: &HubState, site: Scope, seed: &Seed, scope: v1::RotationScope) -> Vec<Change> {
+    let Some(mut record) = state.sites.site(site).cloned() else { return Vec::new() };
+    // With a new version, a change that was prepared before cannot bring the old keys back.
+    record.version =
+        u64::from_be_bytes(*seed.derive("version", site).first_chunk().expect("it has 32 bytes")) | 1;
+    record.push_key = Default::default();
+    if scope.replaces_sign_on_keys || !state.uses_sign_on(site) {
+        record.keys = vec![HEXLOWER.encode(&seed.derive("sign-on", site))];
+    }
+
+    let subscriptions = state.sites.subscriptions(site).map(|one| Key::of_subscription(site, one.id));
+    let stored = Change::SiteEntryStored(Arc::new(Entry::of(site, Value::Site(record.into()))));
+    subscriptions.map(Change::SiteEntryRemoved).chain([stored]).collect()
+}
+
+pub(super) fn add_former_keys(state: &HubState, keys: &[bytes::Bytes]) -> Decided {
+    let former: Option<Vec<_>> = keys.iter().map(|key| MessageKey::from_bytes(key)).collect();
+    let (own, former) = state.message_key().zip(former).ok_or_else(malformed)?;
+    Ok(Decision::done(vec![key_change(own.with_former(former))?]))
+}
+
+fn key_change(key: MessageKey) -> Result<Change, v1::Rejection> {
+    if key.former().len() >= MESSAGE_KEYS_MAX {
+        return Err(full(MESSAGE_KEYS_MAX as u64));
+    }
+    Ok(Change::MessageKeySet(key))
+}
+
+pub(super) fn end_login(state: &HubState, login: v1::EndedLogin) -> Decision {
+    let mut secrets = state.secrets.clone();
+    secrets.ended_logins.retain(|other| other.id != login.id && other.until_s > state.now.seconds());
+    secrets.ended_logins.push(login);
+    if secrets.ended_logins.len() > ENDED_LOGINS_MAX {
+        secrets = with_all_logins_ended(state);
+    }
+    Decision::done(vec![Change::SecretsSet(secrets)])
+}
+
+fn with_all_logins_ended(state: &HubState) -> v1::Secrets {
+    let login_round = state.secrets.login_round.saturating_add(1);
+    v1::Secrets { login_round, ended_logins: Vec::new(), ..state.secrets.clone() }
+}
+
+pub(super) fn disclose(state: &HubState, more: v1::Disclosures) -> Decision {
+    let mut secrets = state.secrets.clone();
+    let counts = secrets.disclosures.get_or_insert_default();
+    counts.backups = counts.backups.wrapping_add(more.backups);
+    counts.recovery_keys = counts.recovery_keys.wrapping_add(more.recovery_keys);
+    Decision::done(vec![Change::SecretsSet(secrets)])
+}
+
+/// Ends the sessions of a site's single sign-on if its new record lacks a key. Sessions do not say which key has begun them.
+pub(super) fn after_retired_key(state: &HubState, entry: &Entry) -> Vec<Change> {
+    let (site, Value::Site(new)) = (entry.key.scope, &entry.value) else { return Vec::new() };
+    let is_retired = |key: &String| !new.keys.contains(key);
+    let has_retired = state.sites.site(site).is_some_and(|old| old.keys.iter().any(is_retired));
+    if !has_retired || state.level < level::ROTATION || !state.uses_sign_on(site) {
+        return Vec::new();
+    }
+    state.signed_on_sessions(Some(site)).map(Change::SessionEnded).collect()
+}
+
+/// Keeps the list of the copies that have a former recovery key, as the archive changes to `next`.
+pub(super) fn after_archive_change(state: &HubState, next: &v1::ArchiveState) -> Option<Change> {
+    let has_new_key = state.has_archive() && !next.key_id.is_empty() && next.key_id != state.archive().key_id;
+    let mut former_archives =
+        if has_new_key { all_copies(state) } else { state.secrets.former_archives.clone() };
+    former_archives.retain(|former| {
+        let copy = next.copies.iter().find(|copy| copy.peer_id == former.peer_id);
+        copy.is_some_and(|copy| {
+            copy.condition() != ArchiveCondition::Current || copy.at_ms <= former.since_ms
+        })
+    });
+    let is_changed = state.level >= level::ROTATION && former_archives != state.secrets.former_archives;
+    is_changed.then(|| Change::SecretsSet(v1::Secrets { former_archives, ..state.secrets.clone() }))
+}
+
+fn all_copies(state: &HubState) -> Vec<v1::FormerArchive> {
+    let copies = state.archive().copies.iter();
+    copies
+        .map(|copy| v1::FormerArchive { peer_id: copy.peer_id, since_ms: state.now.0.max(copy.at_ms) })
+        .collect()
+}
