@@ -16,6 +16,8 @@ pub mod disk_space;
 pub mod exposure;
 #[doc(hidden)]
 pub mod extension;
+#[doc(hidden)]
+pub mod folder_lock;
 pub mod hub_folder;
 pub mod ids;
 pub mod import_file;

@@ -11,6 +11,8 @@ use std::{
     time::Duration,
 };
 
+use loop_proto::folder_lock;
+
 /// One directory of files. Names are plain file names.
 pub trait Dir: Send + Sync {
     /// Where it is, for messages.
@@ -108,7 +110,7 @@ impl RealDir {
         let mut options = fs::OpenOptions::new();
         options.create(true).truncate(false).write(true).mode(FILE_MODE);
         let lock = options.open(path.join(LOCK))?;
-        match lock.try_lock() {
+        match folder_lock::take(&lock) {
             Ok(()) => Ok(Self { path: path.to_owned(), _lock: lock }),
             Err(fs::TryLockError::WouldBlock) => Err(io::ErrorKind::ResourceBusy.into()),
             Err(fs::TryLockError::Error(error)) => Err(error),
@@ -250,6 +252,17 @@ mod tests {
         assert_eq!(RealDir::open(&path).unwrap_err().kind(), io::ErrorKind::ResourceBusy);
         drop(first);
         RealDir::open(&path).unwrap();
+    }
+
+    #[test]
+    fn a_check_for_a_running_hub_does_not_keep_one_from_starting() {
+        let temp = tempfile::tempdir().unwrap();
+        let check = fs::File::create(temp.path().join(LOCK)).unwrap();
+        check.lock_shared().unwrap();
+        let start = std::thread::spawn(move || RealDir::open(temp.path()).map(drop));
+        std::thread::sleep(Duration::from_millis(50));
+        drop(check);
+        start.join().unwrap().unwrap();
     }
 
     #[test]

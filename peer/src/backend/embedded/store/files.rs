@@ -8,6 +8,8 @@ use std::{
     path::Path,
 };
 
+use loop_proto::folder_lock;
+
 use super::error::NO_ROOM;
 use crate::backend::BackendError;
 
@@ -33,7 +35,7 @@ pub fn open_private(path: &Path) -> io::Result<File> {
 /// The folder is this process's own until the file is closed. Refuses one that another process uses.
 pub fn lock(dir: &Path) -> Result<File, BackendError> {
     let lock = open_private(&dir.join(LOCK)).map_err(|error| refused(dir, &error))?;
-    match lock.try_lock() {
+    match folder_lock::take(&lock) {
         Ok(()) => Ok(lock),
         Err(TryLockError::Error(error)) => Err(refused(dir, &error)),
         Err(TryLockError::WouldBlock) => Err(BackendError::Fatal(format!(

@@ -87,6 +87,17 @@ fn the_cursor_never_falls_and_waiting_ends_when_it_has_come() {
 }
 
 #[test]
+fn a_check_for_a_running_peer_does_not_keep_one_from_starting() {
+    let dir = tempfile::tempdir().unwrap();
+    let check = File::create(dir.path().join(files::LOCK)).unwrap();
+    check.lock_shared().unwrap();
+    let start = std::thread::spawn(move || Store::open(dir.path(), WriteMode::Thread).map(drop));
+    std::thread::sleep(std::time::Duration::from_millis(50));
+    drop(check);
+    start.join().unwrap().unwrap();
+}
+
+#[test]
 fn a_folder_in_use_and_a_newer_database_are_refused() {
     let dir = tempfile::tempdir().unwrap();
     let store = Store::open(dir.path(), WriteMode::Thread).unwrap();
