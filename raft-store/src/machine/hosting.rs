@@ -1,5 +1,7 @@
 //! Whose chats a server hosts. That follows from its policy for sites.
 
+use loop_proto::v1;
+
 use super::state::HubState;
 
 /// The operator's answer to the question "only my own sites, or anybody's?".
@@ -17,6 +19,11 @@ pub enum Hosting {
 }
 
 impl Hosting {
+    /// Returns whether a policy keeps strangers from creating sites or forums.
+    pub fn is_restricted_by(policy: &v1::SitePolicy) -> bool {
+        policy.sites_only || policy.creators != "accounts"
+    }
+
     /// Returns its name in options and JSON.
     pub const fn label(self) -> &'static str {
         match self {
@@ -32,9 +39,7 @@ impl HubState {
     /// Returns whose chats this server hosts.
     #[doc(hidden)]
     pub fn hosting(&self) -> Hosting {
-        let restricted =
-            self.sites.policy().filter(|policy| policy.sites_only || policy.creators != "accounts");
-        match restricted {
+        match self.sites.policy().filter(|policy| Hosting::is_restricted_by(policy)) {
             Some(policy) if policy.sites_only && policy.closes_realtime && policy.creators == "operator" => {
                 Hosting::OwnSites
             }

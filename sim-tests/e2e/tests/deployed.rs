@@ -66,6 +66,14 @@ async fn is_admitted(stranger: &Person, handshake: &str) -> Result<bool> {
     }
 }
 
+async fn wait_until_the_option_gives_way(hub: &Installation) {
+    eventually("the warning", PATIENCE, || async {
+        ensure!(hub.log().contains("--serve has no effect, because"));
+        Ok(())
+    })
+    .await;
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_server_for_own_sites_gives_strangers_nothing_until_the_operator_opens_it() -> Result<()> {
     let mut hub = start("--serve own-sites").await?;
@@ -90,12 +98,19 @@ async fn a_server_for_own_sites_gives_strangers_nothing_until_the_operator_opens
     hub.kill().await?;
     hub.start("")?;
     hub.ready().await;
-    eventually("the warning", PATIENCE, || async {
-        ensure!(hub.log().contains("--serve has no effect"));
-        Ok(())
-    })
-    .await;
+    wait_until_the_option_gives_way(&hub).await;
     assert_eq!(open_to(&eve, "third").await?, [true; 4]);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_option_does_not_close_a_server_whose_operator_has_lifted_its_restrictions() -> Result<()> {
+    let hub = start("--serve own-sites").await?;
+    hub.done("site policy --creators accounts --sites-only false").await?;
+    wait_until_the_option_gives_way(&hub).await;
+
+    let eve = Person::with_account(&hub.url, "Eve", 1).await?;
+    assert_eq!(open_to(&eve, "first").await?, [true; 4]);
     Ok(())
 }
 

@@ -13,7 +13,7 @@ use loop_raft_store::machine::{
 use tokio::time::Instant;
 use tonic::Status;
 
-use super::{changes::fresh, context::AdminContext};
+use super::{changes::fresh, context::AdminContext, hosting};
 
 /// Less than hubctl waits for one hub.
 const SERVED_WITHIN: Duration = Duration::from_secs(10);
@@ -21,6 +21,9 @@ const SERVED_WITHIN: Duration = Duration::from_secs(10);
 pub(super) async fn manage(cx: &AdminContext, request: v1::SiteRequest) -> Result<v1::SiteReply, Status> {
     if let Some(v1::site_request::Action::Scrub(asked)) = request.action {
         return Ok(v1::SiteReply { scrub: Some(scrub(cx, asked).await?), ..Default::default() });
+    }
+    if let Some(v1::site_request::Action::SetPolicy(policy)) = &request.action {
+        hosting::prepare_for(cx, policy).await?;
     }
     let served = cx.chat.site(request, Instant::now() + SERVED_WITHIN).await;
     served.map_err(|error| Status::new(error.code(), error.to_string()))
