@@ -51,7 +51,10 @@ async function countAbove(marker) {
 async function lookUpDate(marker) {
   lookedUp = marker.id;
   const read = await feed.find(marker.id);
-  if (read !== undefined && unread.marker?.id === marker.id) {
+  if (read === undefined) {
+    // The hub has not answered, so the next update asks again.
+    lookedUp = 0;
+  } else if (unread.marker?.id === marker.id) {
     unread.marker = { at: read?.at ?? -1, id: marker.id };
     unread.store();
     unread.update();

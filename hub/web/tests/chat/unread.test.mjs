@@ -37,6 +37,20 @@ test('a marker gets the true date of its message also after its false date has p
   assert.equal(unread.count(), 80);
 });
 
+test('a marker gets its true date later if the hub does not answer at first', async () => {
+  const { answer } = hub;
+  hub.answer = (request) => (request.path === 'messages/30' ? problem(503, 'UNAVAILABLE') : answer(request));
+  unread.marker = { at: TOMORROW_S, id: 30 };
+  unread.update();
+  await advance(0);
+  assert.equal(unread.count(), 0);
+
+  hub.answer = answer;
+  unread.update();
+  await advance(0);
+  assert.equal(unread.count(), 70);
+});
+
 test('a misdated marker whose message is gone goes by its id', async () => {
   unread.marker = { at: TOMORROW_S, id: GONE };
   unread.update();
