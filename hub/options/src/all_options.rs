@@ -142,6 +142,12 @@ mod tests {
     }
 
     #[test]
+    fn the_error_for_a_misspelt_key_lists_both_kinds_of_options() {
+        let error = from_file("sevre = 'anybody'").unwrap_err();
+        assert!(error.contains("`replicas`, ") && error.contains("`serve`, "), "{error}");
+    }
+
+    #[test]
     fn a_mistake_has_its_line_in_both_kinds_of_options() {
         for mistake in ["serve = 'nobody'", "replicas = 'many'", "group_secrets_revoked = 'a'", "sevre = 1"] {
             let error = from_file(&format!("group-secrets-revoked = '''\na'''\n{mistake}\n")).unwrap_err();

@@ -40,6 +40,18 @@ impl SyntaxError {
     fn of(text: &str, error: &toml::de::Error) -> Self {
         Self::at(text, error.span().map_or(0, |span| span.start), error.message().to_owned())
     }
+
+    /// Adds `keys` to the list of valid keys with which the error for an unknown one ends.
+    fn with_valid_keys(mut self, keys: &[&str]) -> Self {
+        if self.why.starts_with("unknown field") {
+            for key in keys {
+                self.why.push_str(", `");
+                self.why.push_str(key);
+                self.why.push('`');
+            }
+        }
+        self
+    }
 }
 
 /// Reads TOML whose keys are the flags of `A`. An empty value is not set, unless its key is in `kept_empty`.
@@ -83,7 +95,7 @@ pub fn from_toml_except<T: DeserializeOwned, A: Args>(
         let line_ends = "\n".repeat(text[span.clone()].matches('\n').count());
         edited.replace_range(span, &(new + &line_ends));
     }
-    toml::from_str(&edited).map_err(|error| SyntaxError::of(&edited, &error))
+    toml::from_str(&edited).map_err(|error| SyntaxError::of(&edited, &error).with_valid_keys(skipped))
 }
 
 /// The value as a flag would have it; `None`: it stays as it is.
