@@ -3,16 +3,15 @@
 use std::time::Duration;
 
 use loop_net::seldom::Seldom;
-use loop_proto::v1::{self, extension::Command, site_request::Action};
-use loop_raft_store::machine::{Hosting, HubState, level};
+use loop_proto::v1::{self, site_request::Action};
+use loop_raft_store::machine::{Hosting, HubState};
 use tokio::time::sleep;
 use tonic::Status;
 
 use super::{
-    changes::{fresh, propose, require_moves},
+    changes::{fresh, require_moves},
     context::AdminContext,
-    refusal::Asked,
-    sites,
+    open_choice, sites,
 };
 
 /// A new server is open until its choice is made, so that is tried often.
@@ -34,31 +33,11 @@ pub(super) async fn choose(cx: &AdminContext, is_open: bool) -> Result<(), Statu
         fresh(cx).await?;
     }
     set_policy(cx, policy).await?;
-    // A restricted server needs no such record, because its policy shows the choice.
     if is_open {
-        record_open_choice(cx).await?;
+        open_choice::record(cx).await?;
     }
     tracing::info!(is_open, "an operator has chosen whose chats this server hosts");
     fresh(cx).await
-}
-
-/// Records the choice to serve anybody if `policy` is about to lift the last restriction.
-///
-/// This must come first. An open server without a choice is one that `--serve` would close again.
-pub(super) async fn prepare_for(cx: &AdminContext, policy: &v1::SitePolicy) -> Result<(), Status> {
-    if Hosting::is_restricted_by(policy) {
-        return Ok(());
-    }
-    fresh(cx).await?;
-    let (hosting, level) = cx.log.read(|state| (state.hosting(), state.level()));
-    if matches!(hosting, Hosting::OwnSites | Hosting::Mixed) && level >= level::MOVES {
-        record_open_choice(cx).await?;
-    }
-    Ok(())
-}
-
-async fn record_open_choice(cx: &AdminContext) -> Result<(), Status> {
-    propose(cx, cx.log.new_request(), Command::OpenByChoice(true), Asked::Bounds, None).await.map(drop)
 }
 
 async fn set_policy(cx: &AdminContext, policy: v1::SitePolicy) -> Result<(), Status> {

@@ -35,6 +35,7 @@ mod login_links;
 mod logins;
 mod members;
 mod message_key;
+mod open_choice;
 mod overview;
 mod page;
 mod pass_on;

@@ -13,7 +13,7 @@ use loop_raft_store::machine::{
 use tokio::time::Instant;
 use tonic::Status;
 
-use super::{changes::fresh, context::AdminContext, hosting};
+use super::{changes::fresh, context::AdminContext, open_choice};
 
 /// Less than hubctl waits for one hub.
 const SERVED_WITHIN: Duration = Duration::from_secs(10);
@@ -23,7 +23,7 @@ pub(super) async fn manage(cx: &AdminContext, request: v1::SiteRequest) -> Resul
         return Ok(v1::SiteReply { scrub: Some(scrub(cx, asked).await?), ..Default::default() });
     }
     if let Some(v1::site_request::Action::SetPolicy(policy)) = &request.action {
-        hosting::prepare_for(cx, policy).await?;
+        open_choice::record_before(cx, policy).await?;
     }
     let served = cx.chat.site(request, Instant::now() + SERVED_WITHIN).await;
     served.map_err(|error| Status::new(error.code(), error.to_string()))

@@ -1,0 +1,30 @@
+//! Records that an operator has chosen to serve anybody. A restricted server needs no record, because its policy shows the choice.
+
+use loop_proto::v1::{self, extension::Command};
+use loop_raft_store::machine::{Hosting, level};
+use tonic::Status;
+
+use super::{
+    changes::{fresh, propose},
+    context::AdminContext,
+    refusal::Asked,
+};
+
+pub(super) async fn record(cx: &AdminContext) -> Result<(), Status> {
+    propose(cx, cx.log.new_request(), Command::OpenByChoice(true), Asked::Bounds, None).await.map(drop)
+}
+
+/// Records the choice if `policy` is about to lift the last restriction.
+///
+/// This must come before the policy is set, because `--serve` would close an open server that has no record.
+pub(super) async fn record_before(cx: &AdminContext, policy: &v1::SitePolicy) -> Result<(), Status> {
+    if Hosting::is_restricted_by(policy) {
+        return Ok(());
+    }
+    fresh(cx).await?;
+    let (hosting, level) = cx.log.read(|state| (state.hosting(), state.level()));
+    if matches!(hosting, Hosting::OwnSites | Hosting::Mixed) && level >= level::MOVES {
+        record(cx).await?;
+    }
+    Ok(())
+}
