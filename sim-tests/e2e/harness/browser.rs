@@ -6,13 +6,11 @@ use anyhow::{Context, Result, bail, ensure};
 use tokio::{
     io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader},
     process::{Child, Command},
+    time::timeout,
 };
 
-/// How long stories may take: the browser, and each of them on average.
-const BROWSER_WITHIN: Duration = Duration::from_secs(90);
-const STORY_WITHIN: Duration = Duration::from_secs(30);
-/// A long story that is told alone has no short ones to make up for it.
-const ALONE_WITHIN: Duration = Duration::from_secs(300);
+/// A story that has printed nothing for this long hangs. Each prints a line when it begins and when it ends.
+const STORY_WITHIN: Duration = Duration::from_secs(300);
 
 const NO_NODE: &str = "node does not start: run scripts/install-tools.sh";
 
@@ -42,29 +40,25 @@ pub async fn tell_with_help(
     forums: &str,
     help: impl AsyncFnMut(&str) -> Result<()>,
 ) -> Result<()> {
-    let stories = u32::try_from(steps.iter().flat_map(|step| step.split(',')).count())?;
-    let within = ALONE_WITHIN.max(BROWSER_WITHIN + STORY_WITHIN * stories);
-    follow(begin(steps, hubs, operators, forums, &[])?, within, help).await
+    follow(begin(steps, hubs, operators, forums, &[])?, STORY_WITHIN, help).await
 }
 
 /// Tells one story about a standalone server, whose script finds these variables in its environment.
 pub async fn tell_standalone(story: &str, hub: &str, variables: &[(&str, &str)]) -> Result<()> {
     let child = begin(&[story], &[(); 3].map(|()| hub.to_owned()), "", "standalone", variables)?;
-    follow(child, ALONE_WITHIN, async |wish: &str| -> Result<()> { bail!("nobody here can {wish}") }).await
+    follow(child, STORY_WITHIN, async |wish: &str| -> Result<()> { bail!("nobody here can {wish}") }).await
 }
 
 /// Runs `browser/<script>.mjs`, which starts its own servers from the folder `programs`.
 #[doc(hidden)]
 pub async fn run_script(script: &str, programs: &Path) -> Result<()> {
     let child = node(script)?.arg(programs).spawn().context(NO_NODE)?;
-    follow(child, ALONE_WITHIN * 2, async |wish: &str| -> Result<()> { bail!("nobody here can {wish}") })
+    follow(child, STORY_WITHIN * 2, async |wish: &str| -> Result<()> { bail!("nobody here can {wish}") })
         .await
 }
 
 async fn follow(mut child: Child, within: Duration, help: impl AsyncFnMut(&str) -> Result<()>) -> Result<()> {
-    let told = tokio::time::timeout(within, listen(&mut child, help));
-    let (said, errors) =
-        told.await.with_context(|| format!("the stories were not told within {within:?}"))??;
+    let (said, errors) = listen(&mut child, within, help).await?;
     let status = child.wait().await?;
     if !status.success() {
         bail!("{status}\n{said}{errors}");
@@ -108,9 +102,10 @@ fn node(script: &str) -> Result<Command> {
     Ok(command)
 }
 
-/// Hears stories to their end: what they said, and their errors.
+/// Hears stories to their end: what they said, and their errors. Each line must come `within` that time.
 async fn listen(
     child: &mut Child,
+    within: Duration,
     mut help: impl AsyncFnMut(&str) -> Result<()>,
 ) -> Result<(String, String)> {
     let mut answers = child.stdin.take().context("a story that hears nothing")?;
@@ -118,7 +113,8 @@ async fn listen(
     let mut errors = child.stderr.take().context("a story without errors")?;
     let words = async {
         let mut said = String::new();
-        while let Some(line) = lines.next_line().await? {
+        let hangs = || format!("the stories have printed nothing for {within:?}");
+        while let Some(line) = timeout(within, lines.next_line()).await.with_context(hangs)?? {
             match line.strip_prefix(WISH) {
                 Some(wish) => {
                     help(wish).await?;
