@@ -28,7 +28,9 @@ pub fn nats_4736(world: &mut World) -> Result<(), Failure> {
         }
         let pause = millis(world, 100, 1000);
         world.run_for(pause)?;
-        follows(world, peer, secs(40))?;
+        // The peer may try each silent hub first. From the third on, it also tries to poll there, which takes ten seconds more.
+        let polled_in_vain = hubs.len().saturating_sub(3) as u64;
+        follows(world, peer, secs(40 + 10 * polled_in_vain))?;
         world.saw("peer: followed through the one hub it reached");
         world.heal();
         all_follow(world)?;
