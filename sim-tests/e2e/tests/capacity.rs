@@ -135,10 +135,16 @@ async fn a_volunteer_keeps_its_limit_and_shrinks_when_that_is_lowered() -> Resul
     // All of it is offered to both volunteers.
     let (written, folder) = (server.fill(4).await?, small.data_dir());
     assert!(disk_bytes(&server.hub.data_dir().join("anchor")) > 7 << 20);
-    await_within(&folder, 6).await;
     let parts = || ["loop.sqlite3", "content"].map(|name| disk_bytes(&folder.join(name)));
+    // Images reach volunteers some seconds after their messages.
+    eventually("the volunteer is nearly full", PATIENCE, || async {
+        let now = parts();
+        ensure!(disk_bytes(&folder) > 4 << 20 && now[1] > 2 << 20, "it has only {now:?}");
+        Ok(())
+    })
+    .await;
+    await_within(&folder, 6).await;
     let before = parts();
-    assert!(disk_bytes(&folder) > 4 << 20, "it has only {before:?}");
 
     server.volunteers.push(server.hub.add_volunteer("ben").await?);
     small.kill().await?;
