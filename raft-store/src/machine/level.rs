@@ -159,8 +159,10 @@ pub const ROTATION: u32 = MOVES;
 /// From here on a site can have an appearance, opening hours and saved replies.
 #[doc(hidden)]
 pub const SITE_EXTRAS: u32 = MOVES;
+/// From here on the state decides as version 2.0 does: being first, or naming an address, grants nothing.
+pub const SAFE_DEFAULTS: u32 = 33;
 /// The newest level that this version knows.
-pub const KNOWN: u32 = 32;
+pub const KNOWN: u32 = SAFE_DEFAULTS;
 
 /// The highest number of a bound that hubs know below [`LASTING_UPLOADS`].
 pub const EARLY_BOUNDS_LAST: u32 = 32;
