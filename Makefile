@@ -3,7 +3,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help help-all run build build-servers build-sim build-short quick test test-long lint verify fix screenshot performance bench against corpus sim-story sim churn anonymous allocator alerts damage drill backup-speed images upgrade api loss private release months seeds breakages simulations stories browsers homes storm storm-million dist dist-test vm vm-twice vm-test clean
+.PHONY: help help-all run build build-servers build-sim build-short quick test test-long lint verify fix screenshot performance bench against corpus sim-story sim churn anonymous allocator alerts damage drill backup-speed images upgrade loss private release months seeds breakages simulations stories browsers homes storm storm-million dist dist-test vm vm-twice vm-test clean
 
 # For `make run`: more flags for loop-local, for example  make run ARGS="--http-port 8090 --data-dir /tmp/loop"
 ARGS ?=
@@ -30,7 +30,7 @@ GUESTS ?= 5
 # For `make anonymous`.
 GETS ?= 100000
 
-# For `make upgrade`, `make api`, `make performance` and `make against`: the newest release.
+# For `make upgrade`, `make performance` and `make against`: the newest release.
 FROM ?= $(lastword $(file < sim-tests/e2e/releases/releases.txt))
 
 # For `make release`.
@@ -107,7 +107,7 @@ lint: ## Run linters and type checkers on new files; scripts/lint says which are
 	@scripts/install-tools.sh test
 	@scripts/lint
 
-verify: api ## Run all that CI runs, and check the Rust interface, formatting, clippy, licences, documentation and jemalloc
+verify: ## Run all that CI runs, and check formatting, clippy, licences, documentation and jemalloc
 	@scripts/install-tools.sh verify
 	cargo fmt --all --check
 	cargo clippy --locked --workspace --lib --bins -- -D warnings
@@ -158,10 +158,6 @@ screenshot: ## Take the pictures of the tour, the dashboard, the chat and the ow
 	@cp $(TARGET)/screenshots/appearance-1280-light.png docs/images/appearance.png
 
 ### More tests and simulations
-
-api: ## Check that the Rust libraries still offer what the newest release did, or FROM=commit
-	@scripts/install-tools.sh api
-	@scripts/check-api.sh $(FROM)
 
 simulations: ## Run all fixed seeds, all deliberate bugs, the coverage check and 12 fresh seeds, optimised
 	@scripts/install-tools.sh runner

@@ -2,7 +2,6 @@
 # Builds the programs of another commit, and prints the folder that contains them.
 #   scripts/build-commit.sh COMMIT [PACKAGE...]    without packages: all programs
 #   PROFILE=release scripts/build-commit.sh ...    optimised, for measurements
-#   scripts/build-commit.sh COMMIT --api           instead of programs, the JSON descriptions of its libraries
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -12,15 +11,6 @@ target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
 profile=${PROFILE:-test}
 case $profile in dev | test) out=debug ;; *) out=$profile ;; esac
 programs=$target/commits/$commit-$profile$(printf -- '+%s' "${@:-all}")
-action=(build "${@/#/--package=}" --bins)
-results=("$out" -maxdepth 1 -type f -executable)
-if [ "${1:-}" = --api ]; then
-    # The format of the descriptions depends on the version of Rust.
-    programs=$target/commits/$commit-api-$(rustdoc --version | cut -d ' ' -f 2)
-    action=(doc --workspace --lib --no-deps)
-    results=(doc -maxdepth 1 -name 'loop_*.json')
-    export RUSTDOC=$PWD/scripts/rustdoc-json.sh
-fi
 
 if [ ! -d "$programs" ]; then
     echo "build-commit: building ${commit:0:8}" >&2
@@ -38,9 +28,9 @@ if [ ! -d "$programs" ]; then
     sed -n '/^\[profile\.dev\]/,/^\[profile\.sim\]/p' Cargo.toml | sed '$d' >"$folder/profile.toml"
     # Some releases optimise this crate for tests, which takes minutes.
     printf '%s\n' '[profile.test.package]' 'loop-raft-store.opt-level = 0' >>"$folder/profile.toml"
-    CARGO_INCREMENTAL=0 cargo "${action[@]}" --config "$folder/profile.toml" --locked --profile "$profile" \
+    CARGO_INCREMENTAL=0 cargo build "${@/#/--package=}" --bins --config "$folder/profile.toml" --locked --profile "$profile" \
         --manifest-path "$folder/tree/Cargo.toml" --target-dir "$folder/built" >&2
-    (cd "$folder/built" && find "${results[@]}" -exec mv --target-directory "$folder/programs" {} +)
+    (cd "$folder/built" && find "$out" -maxdepth 1 -type f -executable -exec mv --target-directory "$folder/programs" {} +)
     mv "$folder/programs" "$programs"
     rm -rf "$folder"
 fi

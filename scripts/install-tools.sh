@@ -3,7 +3,6 @@
 #   scripts/install-tools.sh         everything that the tests and linters use
 #   scripts/install-tools.sh short   only what `make test` uses
 #   scripts/install-tools.sh runner  only a C compiler and nextest, for `make simulations`
-#   scripts/install-tools.sh api     only a C compiler and cargo-semver-checks, for `make api`
 #   scripts/install-tools.sh build   only what a build needs (a C compiler and make, for SQLite and jemalloc)
 #   scripts/install-tools.sh projection  that and MariaDB, for `make run PROJECTION=yes`
 #   scripts/install-tools.sh dist    that and what `make dist` uses; with `arm64` after it, also to cross-compile
@@ -27,8 +26,8 @@ have() { command -v "$1" >/dev/null 2>&1; }
 export PATH="$PATH:${CARGO_HOME:-$HOME/.cargo}/bin"
 
 case $wanted in
-api | build | projection | dist | dist-test | runner | short | test | verify | browsers | homes | screenshot | bench | performance | vm) ;;
-*) fail "unknown argument '$wanted' (api, build, projection, dist, dist-test, runner, short, test, verify, browsers, homes, screenshot, bench, performance or vm)" ;;
+build | projection | dist | dist-test | runner | short | test | verify | browsers | homes | screenshot | bench | performance | vm) ;;
+*) fail "unknown argument '$wanted' (build, projection, dist, dist-test, runner, short, test, verify, browsers, homes, screenshot, bench, performance or vm)" ;;
 esac
 [ "${foreign:-arm64}" = arm64 ] || fail "cannot cross-compile for '$foreign': use ARCH=arm64, or leave it out for this machine's"
 have cargo || fail "cargo is missing: install Rust (https://rustup.rs), stable 1.95 or newer, then run this again"
@@ -114,7 +113,7 @@ elif [ "$wanted" = vm ]; then
     if [ ! -e /usr/share/keyrings/debian-archive-keyring.gpg ]; then missing+=(debian-archive-keyring); fi
 elif [ "$wanted" = short ]; then
     need_for_short_suite
-elif [ "$wanted" != api ] && [ "$wanted" != build ] && [ "$wanted" != dist ] && [ "$wanted" != runner ]; then
+elif [ "$wanted" != build ] && [ "$wanted" != dist ] && [ "$wanted" != runner ]; then
     need_for_short_suite
     if [ "$wanted" = verify ]; then need lintian lintian; fi
     if [ "$wanted" = homes ] && [ ! -x /usr/sbin/nft ]; then need nft nftables; fi
@@ -176,8 +175,6 @@ fi
 case $wanted in
 build | projection | dist-test | performance | vm) exit 0 ;;
 runner) cargo_tool cargo-nextest '^0.9'; exit 0 ;;
-# Each version reads the rustdoc output of only a few Rust versions. An optimised build would take longer than it saves.
-api) CARGO_PROFILE_RELEASE_OPT_LEVEL=0 CARGO_PROFILE_RELEASE_LTO=false cargo_tool cargo-semver-checks '^0.51'; exit 0 ;;
 # It runs for a second: to optimise it would take longer.
 dist) CARGO_PROFILE_RELEASE_OPT_LEVEL=0 cargo_tool cargo-cyclonedx '^0.5'; exit 0 ;;
 esac

@@ -53,8 +53,6 @@ fn repair_folder(config: &HubConfig, request: &Request, program: &Path) -> Resul
     })
 }
 
-// The items below were released here. They are no re-exports, because `make api` cannot follow one into another crate.
-
 /// What the operator of a standalone server does about damage.
 pub const RECOVER: &str = advice::RECOVER;
 

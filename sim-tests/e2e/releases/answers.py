@@ -3,11 +3,14 @@
 import json
 import re
 import subprocess
+import tempfile
 from collections.abc import Callable, Iterator
 from functools import cache, partial
 from pathlib import Path
 from typing import Any
 
+import brand
+import imported
 from moderated import act, log_in, sign_on
 from system import System, eventually, free_ports, require, run, succeed
 from visitor import CALLBACK, Response, Visitor, fetch
@@ -61,7 +64,7 @@ SITE_ACTIONS: dict[str, dict[str, object]] = {
 }
 OPERATORS_PATHS = [
     *["/", "/healthz", "/readyz", "/api/summary", "/api/forums", "/api/plan", "/api/titles"],
-    *["/login", "/api/history", "/api/invitations"],
+    *["/login", "/api/history", "/api/invitations", "/api/hosting", "/api/quotas"],
 ]
 
 # A device can be banned, and a paper delisted, before any hub has seen it. These digits also serve as a key of messages.
@@ -80,7 +83,7 @@ HUBCTL = [
     *["invite --archive-only", "archive on", "archive wait", "archive status", "archive discard --yes", "archive off --yes"],
     *["device invite Ann", f"device ban {UNKNOWN_ID}", "device list", f"device unban {UNKNOWN_ID}", "device cancel 00000000"],
     *[f"device delist {UNKNOWN_ID}", "device papers", f"device relist {UNKNOWN_ID}"],
-    *["dashboard", "archive reclaim p1"],
+    *["dashboard", "archive reclaim p1", "plugin-texts", "accept backup-overdue", "adopt-images", "rotate --yes"],
 ]
 # Releases contradict one another here, so scripts name theirs with --compat.
 NEED_COMPAT = {"e4db57e", "6f0cca18"}
@@ -158,7 +161,9 @@ def spare_peer(system: System) -> str:
     return str(min({1, 2, 3, 4} - set(replicas), default=4))
 
 
-def site_probes(hub: str) -> Iterator[Probe]:
+def site_probes(system: System) -> Iterator[Probe]:
+    hub = system.hub()
+
     # The desk is made at the first request, so that the checks of releases without these answers do not pay for it.
     @cache
     def open_desk() -> tuple[Visitor, str]:
@@ -172,8 +177,20 @@ def site_probes(hub: str) -> Iterator[Probe]:
         owner, site = open_desk()
         return of_response(owner.api("POST site", site=site, action={action: SITE_ACTIONS[action]}))
 
+    def get(route: str) -> Answer:
+        owner, site = open_desk()
+        return of_response(owner.api(f"GET {route}?site={site}"))
+
+    def change_settings() -> Answer:
+        owner, site = open_desk()
+        return of_response(owner.api("PATCH settings", site=site, settings=brand.SETTINGS))
+
     for action in SITE_ACTIONS:
         yield f"site action: {action}", partial(ask, action)
+    yield "JSON API: PATCH settings, of a desk", change_settings
+    for route in ["settings", "appearance"]:
+        yield f"JSON API: GET {route}, of a desk", partial(get, route)
+    yield "hubctl site show", lambda: of_command(system.hubctl("--json", "site", "show", open_desk()[1]))
 
 
 def probes(programs: Path, work: Path, hubctl_port: str, compat: list[str]) -> Iterator[Probe]:
@@ -220,7 +237,10 @@ def probes(programs: Path, work: Path, hubctl_port: str, compat: list[str]) -> I
         key_file = work / "message.key"
         key_file.write_text(f"{UNKNOWN_ID}\n")
         yield "hubctl decrypt message.key", partial(hubctl, "decrypt", str(key_file))
-        yield from site_probes(system.hub())
+        yield from site_probes(system)
+        old_server = imported.write_old_server(work / "atomjump")
+        yield "hubctl move-in", partial(hubctl, *imported.move_in(old_server))
+        yield "hubctl move-out", lambda: hubctl("move-out", f"{tempfile.mkdtemp(dir=work)}/moved")
         leave = ["--data-dir", str(system.data / "peer-3"), "leave", "--no-wait"]
         yield "loop-peer leave --no-wait", partial(command, "loop-peer", *leave)
         yield "hubctl peer resume, of a peer that leaves", partial(hubctl, "peer", "resume", "peer-3")

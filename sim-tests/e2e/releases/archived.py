@@ -6,14 +6,18 @@ from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
 
+import brand
 import circle
 import evicted
 import heir
+import imported
+import owners
 import private
 import push
+import rotated
 import shared_image
 from community import KEEPER, VOLUNTEERS, Community, choose_addresses, reserved
-from system import ENCRYPTION_LEVEL, eventually, has_level, pack, require, unpack
+from system import ENCRYPTION_LEVEL, ROTATION_LEVEL, eventually, has_level, pack, require, unpack
 
 RECORD = "community.tar.xz"
 BACKUP = "community-backup.tar.xz"
@@ -33,6 +37,11 @@ def record(programs: Path, work: Path, out: Path) -> None:
             conversation.begin()
             contents["evicted"] = evicted.write(community)
             contents["image"] = shared_image.record(community)
+            contents["brand"] = brand.record(community)
+            contents["owners"] = owners.record(community)
+            contents["imported"] = imported.record(community, work / "atomjump")
+            contents["rotated"] = rotated.record(community)
+            conversation.continue_after_rotation()
 
         with community.server(*evicted.DISK_LIMIT), push.service(community):
             eventually(lambda: evicted.require_only_at_volunteers(community))
@@ -111,7 +120,18 @@ def check_with_complete_archive(community: Community, recorded: dict[str, Any]) 
         evicted.check_messages(community, recorded["evicted"])
         shared_image.check(community, recorded["image"])
         private.check_readers(community, recorded["private"], private.ALL)
+        if has_level(recorded, ROTATION_LEVEL):
+            imported.check_images(community)
         check_with_peers(community, recorded)
+
+
+def check_backed_up(community: Community, recorded: dict[str, Any]) -> None:
+    """Checks what the folder, the archive and the backup all have, apart from the private messages."""
+    if has_level(recorded, ROTATION_LEVEL):
+        brand.check(community, recorded["brand"])
+        owners.check(community, recorded["owners"])
+        imported.check(community, recorded["imported"])
+        rotated.check(community, recorded["rotated"])
 
 
 def check_with_peers(community: Community, recorded: dict[str, Any]) -> None:
@@ -125,6 +145,7 @@ def check_with_peers(community: Community, recorded: dict[str, Any]) -> None:
             if has_level(recorded, ENCRYPTION_LEVEL):
                 private.check(community, recorded["private"])
                 shared_image.check(community, recorded["image"])
+            check_backed_up(community, recorded)
         eventually(lambda: require(not lacks_subscriber_lists(community), "a forum gets no list of subscribers"))
 
         # The archive goes on, and the key on the operator's paper still opens it.

@@ -62,10 +62,12 @@ class Community:
         """Runs a command that must succeed, and returns its JSON."""
         return json.loads(succeed(self.run_hubctl(*words)))
 
+    def admin_token(self) -> str:
+        return (self.folder / "server/admin-token").read_text().strip()
+
     def run_hubctl(self, *words: str | Path) -> subprocess.CompletedProcess[str]:
-        token = (self.folder / "server/admin-token").read_text().strip()
         command = [self.programs / "hubctl", "--hub", self.addresses["ops"], "--json", *words]
-        return run(command, {"LOOP_HUBCTL_ADMIN_TOKEN": token})
+        return run(command, {"LOOP_HUBCTL_ADMIN_TOKEN": self.admin_token()})
 
     @contextmanager
     def process(self, name: str, *command: str | Path) -> Iterator[subprocess.Popen[bytes]]:

@@ -11,7 +11,9 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+import accounts
 import evicted
+from accounts import user_id
 from community import VOLUNTEERS, Community
 from standalone import call
 from stored import ENCRYPTED
@@ -40,9 +42,10 @@ class Message:
 TO_BEN = Message(evicted.FORUM, f"{SECRET} for Ben: Grüße 👋", ["Ann", "Ben"])
 TO_SUBSCRIBERS = Message(evicted.FORUM, f"{SECRET} for the subscribers", ["Ann", "Cleo"])
 BEHIND_PASSWORD = Message(LOCKED_FORUM, f"{SECRET} behind a password", KNOW_THE_PASSWORD)
+AFTER_ROTATION = Message(evicted.FORUM, f"{SECRET} under the second key", ["Ann", "Cleo"])
 AFTER_BACKUP = Message(evicted.FORUM, f"{SECRET} after the backup", ["Ben", "Cleo"])
 
-IN_BACKUP = [TO_BEN, TO_SUBSCRIBERS, BEHIND_PASSWORD]
+IN_BACKUP = [TO_BEN, TO_SUBSCRIBERS, BEHIND_PASSWORD, AFTER_ROTATION]
 ALL = [*IN_BACKUP, AFTER_BACKUP]
 
 People = dict[str, Visitor]
@@ -50,28 +53,19 @@ People = dict[str, Visitor]
 Recorded = dict[str, dict[str, Any]]
 
 
-def email(name: str) -> str:
-    return f"{name.lower()}@example.org"
+def among(recorded: Recorded, messages: list[Message]) -> list[Message]:
+    """Leaves out the message under the second key if the release could not rotate its key."""
+    return [message for message in messages if message != AFTER_ROTATION or message.text in recorded]
 
 
 def log_in(community: Community) -> People:
-    """Gives everybody a new session, because those of the record may have expired. The first call creates the accounts."""
-    people = {}
-    for name in PEOPLE:
-        guest = Visitor(community.url(), f"{name.lower():0<26}")
-        session = call(guest, "POST login", email=email(name), password="correct horse")["session"]
-        people[name] = Visitor(community.url(), session)
-    return people
+    return {name: accounts.log_in(community.url(), name) for name in PEOPLE}
 
 
 def enter_password(people: People) -> None:
     for name in KNOW_THE_PASSWORD:
         reply = call(people[name], "POST login", forum=LOCKED_FORUM, forum_password=FORUM_PASSWORD)
         people[name].session = reply["session"]
-
-
-def user_id(person: Visitor) -> int:
-    return int(call(person, "GET me")["user_id"])
 
 
 def post(author: Visitor, message: Message, **fields: object) -> int:
@@ -102,16 +96,24 @@ class Conversation:
         # By default, a forum with a password would stay off the volunteers' machines.
         self.community.hubctl("confine", "passwords", "--off")
         call(ann, "POST messages", forum=LOCKED_FORUM, text="this forum gets a password")
-        fields = {"email-opt": email("Ann"), "setforumpassword": FORUM_PASSWORD}
+        fields = {"email-opt": accounts.email("Ann"), "setforumpassword": FORUM_PASSWORD}
         response = ann.call("confirm.php", LOCKED_FORUM, "POST", **fields)
         ann.session = response.headers.get("loop-session", ann.session)
         enter_password(self.people)
         self.ids[BEHIND_PASSWORD.text] = post(ben, BEHIND_PASSWORD)
 
+    def continue_after_rotation(self) -> None:
+        """Writes one more for the backup. The rotation has logged everybody out."""
+        self.people = log_in(self.community)
+        enter_password(self.people)
+        self.ids[AFTER_ROTATION.text] = post(self.people["Ann"], AFTER_ROTATION, to=user_id(self.people["Cleo"]))
+
     def finish(self) -> Recorded:
         """Writes the last message, and describes all of them."""
         self.ids[AFTER_BACKUP.text] = post(self.people["Ben"], AFTER_BACKUP, to=user_id(self.people["Cleo"]))
         recorded = {message.text: eventually(partial(self.describe, message)) for message in ALL}
+        former, current = (key_id(recorded[message.text]["envelope"]) for message in (TO_BEN, AFTER_ROTATION))
+        require(former != current, "the rotation has not replaced the key of messages")
         check_readers(self.community, recorded, ALL)
         for name in VOLUNTEERS:
             check_volunteer(self.community.folder / name, recorded, ALL)
@@ -150,7 +152,7 @@ def check_volunteer(peer: Path, recorded: Recorded, messages: list[Message]) -> 
     The bytes must be the same even if today's hub has encrypted them again. Otherwise the hubs of two releases would give
     their peers different rows during an upgrade.
     """
-    for message in messages:
+    for message in among(recorded, messages):
         was = recorded[message.text]
         found = eventually(partial(stored_envelope, peer, was["message"]["id"]))
         require(found == was["envelope"], f"{peer.name} stores {message.text!r} as {found}, and not as {was['envelope']}")
@@ -158,6 +160,22 @@ def check_volunteer(peer: Path, recorded: Recorded, messages: list[Message]) -> 
     eventually(lambda: require(files_with(peer, evicted.FILLER[:100]), f"no file of {peer.name} has the public text"))
     readable = eventually(partial(files_with, peer, SECRET))
     require(not readable, f"private text is in {readable}")
+
+
+def newest_key(recorded: Recorded) -> str:
+    return key_id(recorded[AFTER_BACKUP.text]["envelope"])
+
+
+def check_new_volunteer(peer: Path, recorded: Recorded) -> None:
+    """A restore encrypts every message with the newest key. Those that had this key before get the same bytes again."""
+    unchanged = []
+    for message in among(recorded, IN_BACKUP):
+        was = recorded[message.text]
+        found = key_id(eventually(partial(stored_envelope, peer, was["message"]["id"])))
+        require(found == newest_key(recorded), f"{peer.name} stores {message.text!r} under the key {found}")
+        if key_id(was["envelope"]) == found:
+            unchanged.append(message)
+    check_volunteer(peer, recorded, unchanged)
 
 
 def check_readers(community: Community, recorded: Recorded, messages: list[Message]) -> People:
@@ -173,7 +191,7 @@ def check_readers(community: Community, recorded: Recorded, messages: list[Messa
         require(is_final, f"{message.text!r} is not available: {response.status} {response.body!r}")
         return response
 
-    for message in messages:
+    for message in among(recorded, messages):
         was = recorded[message.text]["message"]
         require(was["text"] == message.text, f"{message.text!r} is recorded as {was}")
         for name, person in [*people.items(), ("a stranger", stranger)]:
@@ -186,13 +204,13 @@ def check_readers(community: Community, recorded: Recorded, messages: list[Messa
 
 
 def check(community: Community, recorded: Recorded) -> None:
-    """The readers get all messages, and the volunteers get a new one under the recorded key."""
+    """The readers get all messages, and the volunteers get a new one under the newest recorded key."""
     people = check_readers(community, recorded, ALL)
     written = call(people["Ann"], "POST messages", forum=evicted.FORUM, text=f"{SECRET} again", to=user_id(people["Ben"]))
 
-    key = key_id(recorded[TO_BEN.text]["envelope"])
+    key = newest_key(recorded)
     for name in VOLUNTEERS:
         peer = community.folder / name
         found = key_id(eventually(partial(stored_envelope, peer, written["id"])))
-        require(found == key, f"a new message is encrypted with the key {found}, and the recorded ones with {key}")
+        require(found == key, f"a new message is encrypted with the key {found}, and the newest recorded one with {key}")
         check_volunteer(peer, recorded, ALL)

@@ -15,8 +15,9 @@ import answers
 import archived
 import clients
 import device
-import message_key
+import hosting
 import options
+import restored
 import standalone
 import stored
 from system import Mismatch, run, succeed
@@ -33,7 +34,8 @@ CHECKS: dict[str, tuple[Callable[[Path, Path, Path], None], str | None]] = {
     "standalone": (standalone.check, "standalone.tar.xz"),
     "community": (archived.check_stored, archived.RECORD),
     "archive": (archived.check_recovered, archived.RECORD),
-    "message-key": (message_key.check, archived.BACKUP),
+    "community-backup": (restored.check, archived.BACKUP),
+    "hosting": (hosting.check, hosting.RECORD),
     "options": (lambda programs, release, _: options.check(programs, release), None),
     "answers": (answers.check, None),
     "clients": (clients.check, "clients.tar.xz"),
@@ -71,6 +73,7 @@ def add(name: str, programs: Path, buf: Path) -> None:
         out.mkdir()
         standalone.record(programs, work, out)
         archived.record(programs, work, out)
+        hosting.record(programs, work, out)
         options.record(programs, out)
         answers.record(programs, work, out)
         stored.record(programs, work, out)

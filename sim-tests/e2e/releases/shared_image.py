@@ -31,14 +31,19 @@ def served_hash(community: Community, path: str) -> str:
     return hashlib.sha256(response.body).hexdigest()
 
 
+def upload(visitor: Visitor) -> str:
+    """Uploads the grey square, and returns its URL."""
+    headers = {"loop-session": visitor.session, "content-type": "image/png"}
+    uploaded = fetch(f"{visitor.hub}/api/v1/images", "POST", grey_square(), headers)
+    require(uploaded.status == 201, f"the upload gets {uploaded.status} {uploaded.body!r}")
+    return str(uploaded.json()["url"])
+
+
 def record(community: Community) -> dict[str, str]:
     """Shows the image in a public message, and waits until every volunteer has it."""
     author = Visitor(community.url(), AUTHOR)
     call(author, "POST messages", forum=FORUM, name="Ima", text="look at this")
-    headers = {"loop-session": AUTHOR, "content-type": "image/png"}
-    uploaded = fetch(f"{community.url()}/api/v1/images", "POST", grey_square(), headers)
-    require(uploaded.status == 201, f"the upload gets {uploaded.status} {uploaded.body!r}")
-    url = uploaded.json()["url"]
+    url = upload(author)
     call(author, "POST messages", forum=FORUM, text=url)
 
     def require_at_volunteers() -> None:

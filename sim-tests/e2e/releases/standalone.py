@@ -41,12 +41,13 @@ class Server:
 
 
 @contextmanager
-def serve(programs: Path, data: Path, more_flags: str = "") -> Iterator[Server]:
+def serve(programs: Path, data: Path, more_flags: str = "", public_url: str = "") -> Iterator[Server]:
+    """Runs a server with a sink for its mails. Without `public_url`, it names its own loopback address as its URL."""
     http, grpc, ops, smtp, sink = free_ports(5)
     server = Server(programs, data, f"http://127.0.0.1:{http}", f"127.0.0.1:{ops}", f"http://127.0.0.1:{sink}")
     flags = f"""--standalone --http-listen 127.0.0.1:{http} --grpc-listen 127.0.0.1:{grpc} --ops-listen {server.ops}
-        --smtp-url smtp://127.0.0.1:{smtp} --mail-from chat@example.org --public-url {server.url} --webhook-networks 127.0.0.1
-        --address-messages-per-min 0 --forum-messages-per-min 0 {more_flags}"""
+        --smtp-url smtp://127.0.0.1:{smtp} --mail-from chat@example.org --public-url {public_url or server.url}
+        --webhook-networks 127.0.0.1 --address-messages-per-min 0 --forum-messages-per-min 0 {more_flags}"""
     with (
         data.with_suffix(".log").open("w") as log,
         subprocess.Popen([sys.executable, Path(__file__).parents[1] / "tests/sink/sink.py", str(smtp), str(sink)]) as mail,

@@ -17,6 +17,8 @@ DEADLINE_S = 120
 # From this feature level on, which release 0.4.0 has brought, hubs encrypt private messages, keep their own lists of
 # subscribers, and give an archive-only peer what volunteers hold.
 ENCRYPTION_LEVEL = 30
+# From this level on, which release 1.0.0 has brought, hubs have brands, imported images and the rotation of secrets.
+ROTATION_LEVEL = 32
 
 
 class Mismatch(Exception):

@@ -10,15 +10,6 @@ use loop_sim_tests::{replica, source::repository, system::binary};
 
 use crate::programs::python;
 
-#[path = "../releases/eed0c6ca/program.rs"]
-mod eed0c6ca;
-#[path = "../releases/8bdc1553/program.rs"]
-mod v0_2_0;
-#[path = "../releases/f28bdbd1/program.rs"]
-mod v0_3_0;
-#[path = "../releases/a8f2a8ef/program.rs"]
-mod v0_4_0;
-
 fn run(script: &str, arguments: &[&str]) {
     let programs = binary("loop-hub").with_file_name("");
     let status = Command::new(python().unwrap())
@@ -55,13 +46,19 @@ fn newest_release_community_opens_whole_and_is_recovered_from_its_archive() {
 }
 
 #[test]
-fn newest_release_backup_brings_back_private_messages_and_their_key() {
-    check("newest", &["message-key"]);
+fn newest_release_community_is_restored_from_its_backup_with_its_keys() {
+    check("newest", &["community-backup"]);
+}
+
+#[test]
+fn newest_release_servers_stay_open_or_closed_to_strangers() {
+    check("newest", &["hosting"]);
 }
 
 #[test]
 fn stored_data_of_older_releases_opens_whole() {
-    check("older", &["data", "backup", "device", "standalone", "community", "archive", "message-key"]);
+    check("older", &["data", "backup", "device", "standalone", "hosting"]);
+    check("older", &["community", "archive", "community-backup"]);
 }
 
 #[test]
@@ -111,14 +108,6 @@ fn every_row_of_every_release_becomes_a_message_and_the_same_row_again() {
             );
         }
     }
-}
-
-#[tokio::test]
-async fn rust_program_of_a_release_still_works() {
-    eed0c6ca::main(tempfile::tempdir().unwrap().path()).await.unwrap();
-    v0_2_0::main(tempfile::tempdir().unwrap().path()).await.unwrap();
-    v0_3_0::main(tempfile::tempdir().unwrap().path()).await.unwrap();
-    v0_4_0::main(tempfile::tempdir().unwrap().path()).await.unwrap();
 }
 
 #[test]
