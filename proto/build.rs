@@ -40,6 +40,7 @@ const SECRET: &[&str] = &[
     "PassPollReply",
     "MakeJoinCodeReply",
     "NewAddress",
+    "ForumPassword",
     "ArchiveReply",
     "ArchiveSettings",
     "MessageKeyRequest",

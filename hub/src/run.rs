@@ -37,7 +37,7 @@ use loop_hub_ops::{
 use loop_net::{group_secret::RequireSecret, io::Acceptor, tls::Https};
 use loop_proto::v1;
 use loop_raft_store::log_store::Sink;
-use loop_realtime::{Door, keep_classic_link};
+use loop_realtime::{Door, OpenTo, keep_classic_link};
 use metrics_exporter_prometheus::PrometheusHandle;
 use tokio::{
     task::{JoinError, JoinHandle},
@@ -345,7 +345,15 @@ impl Parts {
 
     fn realtime_admission(&self) -> RealtimeAdmission {
         let (state, limits) = (self.log.state().clone(), self.limits.clone());
-        RealtimeAdmission { choice: self.config.realtime_choice(), state, limits }
+        let realtime = &self.config.realtime;
+        let by_default = if realtime.storm || !realtime.servers.is_empty() {
+            OpenTo::Anybody
+        } else if self.config.is_public() {
+            OpenTo::Nobody
+        } else {
+            OpenTo::ThisMachine
+        };
+        RealtimeAdmission { choice: self.config.realtime_choice(), by_default, state, limits }
     }
 
     fn enrolment(&self) -> Enrolment {
@@ -443,6 +451,7 @@ impl Parts {
             mails: self.config.scripts.mail.is_some(),
             drain_timeout: DRAIN_WITHIN,
             hsts: self.config.https.hsts,
+            is_public: self.config.is_public(),
             ..usual
         };
         let mounts = mounts::mounts(

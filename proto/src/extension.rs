@@ -13,6 +13,8 @@ const PREFIX: [u8; 16] = [0; 16];
 pub const REMINDERS_LEVEL: u32 = 31;
 /// The feature level that the commands of `moves.proto` and `secrets.proto`, and the extras of sites, need.
 pub const MOVES_LEVEL: u32 = 32;
+/// The feature level that a forum's claim and a site's rule for new forums need.
+pub const SAFE_DEFAULTS_LEVEL: u32 = 33;
 /// One command restores the details of at most so many forums, and of as many accounts.
 pub const DETAILS_MAX: usize = 500;
 /// One command adopts at most so many images, and names at most so many messages for each.
@@ -23,11 +25,25 @@ pub const fn is_carrier(change: &v1::ChangeSites) -> bool {
     change.scope.len() > PREFIX.len()
 }
 
+fn limits_new_forums(extras: Option<&v1::SiteExtras>) -> bool {
+    extras.is_some_and(|extras| extras.only_team_opens_forums)
+}
+
+/// Returns whether details have a field that hubs read only from [`SAFE_DEFAULTS_LEVEL`] on.
+fn has_safe_defaults(details: &v1::Details) -> bool {
+    details.forums.iter().any(|forum| forum.is_claimed)
+        || details.sites.iter().any(|site| limits_new_forums(site.extras.as_ref()))
+}
+
 impl Command {
     /// Packs this command for the log.
     pub fn into_body(self) -> Body {
         // `level::needed` is a `const fn`, which cannot decode the scope. So the command that carries this one states the level.
-        let expected_version = match self {
+        let expected_version = match &self {
+            Self::RestoreDetails(details) if has_safe_defaults(details) => SAFE_DEFAULTS_LEVEL.into(),
+            Self::ChangeSiteWithExtras(change) if limits_new_forums(change.extras.as_ref()) => {
+                SAFE_DEFAULTS_LEVEL.into()
+            }
             Self::Remind(_) => REMINDERS_LEVEL.into(),
             Self::RestoreDetails(_)
             | Self::AdoptImages(_)

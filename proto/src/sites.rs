@@ -6,8 +6,7 @@ use crate::{ids::ForumKey, v1};
 
 const ALPHABET: &[u8; 32] = b"0123456789abcdefghijklmnopqrstuv";
 
-/// The chat on a server's front page has this name. No visitor becomes its owner by writing first.
-#[doc(hidden)]
+/// The chat on a server's front page has this name. No visitor can claim it.
 pub const FRONT_PAGE_FORUM: &str = "front-page-of-this-server";
 
 /// The themes of a site's chat. The first is that of a site whose owner has chosen none.
@@ -114,8 +113,23 @@ pub enum Denial {
     #[error("this needs a moderator's approval, which only new public messages can wait for")]
     NeedsApproval,
     /// The operator allows no new forums outside sites.
-    #[error("this server opens forums only in sites: use the line that /sites shows for one of them")]
+    #[error(
+        "this server hosts only the chats of its own sites: use the snippet of a site, or ask its operator"
+    )]
     SitesOnly,
+    /// The site's owner lets only the team open forums.
+    #[error("this chat has not been opened yet: only the site's team can write the first message")]
+    TeamOpensForums,
+    /// The site has used up its share of the server's forums.
+    #[error(
+        "visitors can open no more chats in this site: the server's operator can raise the quota `forums`"
+    )]
+    TooManyForums,
+    /// The message is meant for a website's team, and the forum's owner may be a stranger to that website.
+    #[error(
+        "this chat has no team that could read a private message, because nobody has confirmed that its owner runs the website"
+    )]
+    NotTheTeam,
     /// Hubs could not store the name of a site's forum.
     #[error("the name of a site's forum is text of at most 1,024 bytes")]
     ForumName,
@@ -144,6 +158,8 @@ impl Denial {
             Self::Name => "NAME",
             Self::NeedsApproval => "NEEDS_APPROVAL",
             Self::SitesOnly => "SITES_ONLY",
+            Self::TeamOpensForums | Self::TooManyForums => "NEW_FORUM",
+            Self::NotTheTeam => "NOT_THE_TEAM",
             Self::ForumName => "FORUM_NAME",
             Self::InboxFull => "INBOX_FULL",
             Self::Pressure(_) => "PROOF_OF_WORK",
@@ -179,6 +195,12 @@ impl fmt::Display for Remaining {
 impl fmt::Debug for v1::NewAddress {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("NewAddress").finish_non_exhaustive()
+    }
+}
+
+impl fmt::Debug for v1::ForumPassword {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ForumPassword").finish_non_exhaustive()
     }
 }
 

@@ -68,6 +68,8 @@ pub struct HttpConfig {
     pub plugins: bool,
     /// Whether mail is sent, in which links lead here.
     pub mails: bool,
+    /// Whether other machines are meant to reach this port. No client counts as local then.
+    pub is_public: bool,
     /// The forum the front page shows.
     pub demo_forum: String,
 }
@@ -104,6 +106,7 @@ impl Default for HttpConfig {
             payment_url: None,
             plugins: false,
             mails: false,
+            is_public: false,
             demo_forum: loop_proto::sites::FRONT_PAGE_FORUM.to_owned(),
         }
     }

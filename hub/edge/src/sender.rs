@@ -5,6 +5,7 @@ use http::{
     header::{ORIGIN, REFERER, USER_AGENT},
 };
 pub use loop_net::forwarded::address;
+use loop_net::forwarded::authority;
 
 /// Whether a page of this server, whose address is `base_url`, has made the browser send this. Browsers say so by `Sec-Fetch-Site`,
 /// but not to a host without TLS; there the page itself must be named.
@@ -34,11 +35,6 @@ pub fn foreign_origin(headers: &HeaderMap, base_url: &str) -> Option<String> {
 pub fn is_own(page: &HeaderValue, base_url: &str) -> bool {
     let page = page.to_str().ok().and_then(authority);
     page.zip(authority(base_url)).is_some_and(|(page, own)| page.eq_ignore_ascii_case(own))
-}
-
-fn authority(url: &str) -> Option<&str> {
-    let (_, rest) = url.split_once("://")?;
-    rest.split(['/', '?', '#']).next()
 }
 
 #[cfg(test)]

@@ -12,7 +12,7 @@ use futures::stream::StreamExt;
 use http::{Method, Request, StatusCode, header::UPGRADE, request::Parts};
 use hyper::body::{Body, Incoming};
 use loop_atomjump::Answer as Made;
-use loop_net::buckets::Buckets;
+use loop_net::{buckets::Buckets, callers::FromThisMachine, forwarded};
 use loop_proto::{ids::ForumKey, overload::Resource, v1::Endpoint};
 use tokio::{
     sync::SemaphorePermit,
@@ -118,9 +118,12 @@ impl Edge {
     }
 
     /// Answers one request.
-    pub async fn answer(&self, request: Request<Incoming>) -> Answer {
+    pub async fn answer(&self, mut request: Request<Incoming>) -> Answer {
         let began = Instant::now();
         let _held = self.answers.begin();
+        if !self.config.is_public && forwarded::is_from_this_machine(&request) {
+            request.extensions_mut().insert(FromThisMachine);
+        }
         let is_of_page = programs::web::is_call(&request);
         if let Some(services) = self.services.as_ref().filter(|_| is_of_page || programs::is_call(&request)) {
             let answer = self.program(services, request).await;
@@ -224,13 +227,11 @@ impl Edge {
             Route::ImageExists => uploads::exists(parts),
             Route::MissingImage => uploads::missing(),
             Route::File => self.file_or_invitation(parts, &head).await,
-            Route::Front if self.gateway.is_sites_only() => pages::plain_front(),
+            Route::Front if self.gateway.is_sites_only(head.is_local) => pages::plain_front(),
             Route::Front => pages::front(&self.config, &head.base_url, &hubs()),
             Route::Site => return self.site(parts, &head, body).await,
             Route::Join => return self.join(parts, &head, body).await,
-            Route::EmbedPage if parts.uri.query() == Some("forum") || !self.gateway.has_sites() => {
-                pages::embed(&head.base_url, &hubs())
-            }
+            Route::EmbedPage if self.offers_forum(parts, &head) => pages::embed(&head.base_url, &hubs()),
             Route::SitesPage | Route::EmbedPage => {
                 pages::sites(&head.base_url, &hubs(), mail_links::language(parts))
             }
@@ -258,6 +259,12 @@ impl Edge {
             | Route::AssistNames => answer::no_such_script(),
         };
         simple(answer, label, Some(body))
+    }
+
+    /// Returns whether `/embed` hands out the snippet of a forum outside sites. It does so only if that snippet would work.
+    fn offers_forum(&self, parts: &Parts, head: &Head<'_>) -> bool {
+        let is_wanted = parts.uri.query() == Some("forum") || !self.gateway.has_sites();
+        is_wanted && !self.gateway.is_sites_only(head.is_local)
     }
 
     fn check_status(&self) -> Answer {

@@ -24,7 +24,7 @@ use http::{HeaderMap, Method, request::Parts};
 use loop_atomjump::{
     CHECKSUM, FieldError, check_fields, is_read_of_writes, is_robot, message_id, says_nothing,
 };
-use loop_net::proxies::TrustedProxies;
+use loop_net::{callers::FromThisMachine, proxies::TrustedProxies};
 use loop_proto::{
     ids::ForumKey,
     php_params::{self, Limits, Params, TooMuch},
@@ -76,6 +76,8 @@ pub struct Head<'a> {
     pub pays: bool,
     /// The browser's address.
     pub from: IpAddr,
+    /// Whether the browser is on the machine of a hub that is not public.
+    pub is_local: bool,
 }
 
 /// What to do with a request.
@@ -193,7 +195,11 @@ pub fn head<'a>(parts: &'a Parts, rules: &Rules) -> Result<Head<'a>, Refusal> {
     let folder = folder.as_deref().unwrap_or(if place.api || fast { "/api" } else { "" });
     let base_url = [scheme, host, folder].concat();
     let from = sender::address(&parts.headers, &parts.extensions, &rules.trusted_proxies);
-    Ok(Head { place, route, base_url, pays: rules.pays, from })
+    Ok(Head { place, route, base_url, pays: rules.pays, from, is_local: is_local(parts) })
+}
+
+fn is_local(parts: &Parts) -> bool {
+    parts.extensions.get::<FromThisMachine>().is_some()
 }
 
 fn needs_host(route: Route) -> bool {
@@ -306,7 +312,7 @@ pub fn parse(
 /// Returns who has sent a call.
 pub(crate) fn client_of(parts: &Parts, call: &ClientCall, session: &Session) -> Client {
     let origin = sender::foreign_origin(&parts.headers, &call.request.base_url);
-    Client::decode(call, session.kind(), origin)
+    Client { is_local: is_local(parts), ..Client::decode(call, session.kind(), origin) }
 }
 
 /// Converts a call that posts or deletes into its write.

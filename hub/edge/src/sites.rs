@@ -31,6 +31,8 @@ pub struct Client<'a> {
     pub key: Option<IdempotencyKey>,
     /// Its address.
     pub from: IpAddr,
+    /// Whether it is on the machine of a hub that is not public.
+    pub is_local: bool,
     /// This hub's address.
     pub base_url: String,
 }
@@ -46,7 +48,7 @@ pub fn idempotency_key(headers: &HeaderMap, session: &[u8]) -> Option<Idempotenc
 pub async fn serve(
     forums: &dyn Forums,
     request: v1::SiteRequest,
-    Client { session, bot_key, key, from, base_url }: Client<'_>,
+    Client { session, bot_key, key, from, is_local, base_url }: Client<'_>,
     env: &dyn Environment,
     within: Duration,
 ) -> Result<v1::SiteReply, SiteError> {
@@ -56,7 +58,7 @@ pub async fn serve(
     let sessions = [choose(&named), choose(&none)];
     let is_weak = bot_key.is_none() && sessions[0].is_weak();
     let session_id = bot_key.unwrap_or_else(|| sessions[0].key());
-    let visitor = Some(SiteVisitor { session_id, next_session_id: sessions[1].key(), from });
+    let visitor = Some(SiteVisitor { session_id, next_session_id: sessions[1].key(), from, is_local });
     let call = SiteCall { request, visitor, base_url };
     if is_weak && !forums.allows_weak_session(&call) {
         return Err(CallError::from(AccessRefusal::WeakSession).into());
@@ -76,7 +78,7 @@ pub async fn serve(
 pub async fn settings(
     forums: &dyn Forums,
     (site, change): (String, v1::Settings),
-    Client { session, bot_key, from, base_url, .. }: Client<'_>,
+    Client { session, bot_key, from, is_local, base_url, .. }: Client<'_>,
     env: &dyn Environment,
     within: Duration,
 ) -> Result<v1::Settings, SiteError> {
@@ -85,7 +87,7 @@ pub async fn settings(
     let session = Session::choose(v1::Endpoint::Unspecified, &named, &Cookies::default(), env);
     let session_id = bot_key.unwrap_or_else(|| session.key());
 
-    let visitor = Some(SiteVisitor { session_id, next_session_id: String::new(), from });
+    let visitor = Some(SiteVisitor { session_id, next_session_id: String::new(), from, is_local });
     let call = SiteCall { request: v1::SiteRequest { site, ..Default::default() }, visitor, base_url };
     in_time(forums.settings(call, change, within), within, CallError::Indeterminate).await
 }
@@ -112,7 +114,7 @@ pub async fn answer(
         parts.uri.path().ends_with("/api/site").then(|| head.base_url.strip_suffix("/api")).flatten();
     let base_url = under_api.unwrap_or(&head.base_url).to_owned();
     let key = idempotency_key(&parts.headers, session);
-    let client = Client { session, bot_key: None, key, from: head.from, base_url };
+    let client = Client { session, bot_key: None, key, from: head.from, is_local: head.is_local, base_url };
     let error = match serve(forums, request, client, env, within).await {
         Ok(reply) => {
             return answer::json(

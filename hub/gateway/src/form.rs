@@ -99,12 +99,14 @@ impl Action {
 }
 
 impl Client {
-    /// Reads who has made a call to a PHP route. The last two facts come from HTTP's headers, which a call does not keep.
+    /// Reads who has made a call to a PHP route, as a client that is not local. The last two facts come from HTTP's headers, which a
+    /// call does not keep.
     pub fn decode(call: &ClientCall, session_kind: SessionKind, foreign_origin: Option<String>) -> Self {
         Self {
             session_id: call.request.session_id.clone(),
             session_kind,
             address: call.from,
+            is_local: false,
             is_foreign: call.is_foreign,
             foreign_origin,
             stated_site: call.params.get(SITE).map(<[u8]>::to_vec),

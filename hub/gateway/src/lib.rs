@@ -59,6 +59,8 @@ pub struct SiteVisitor {
     pub next_session_id: String,
     /// Its address.
     pub from: IpAddr,
+    /// Whether it is on the machine of a hub that is not public.
+    pub is_local: bool,
 }
 
 /// Why a request about a site is refused.
@@ -320,9 +322,8 @@ pub trait Gateway: Send + Sync + 'static {
         false
     }
 
-    /// Returns whether forums outside sites are refused, so that the front page can have no chat.
-    #[doc(hidden)]
-    fn is_sites_only(&self) -> bool {
+    /// Returns whether a client cannot open forums outside sites, so that the front page can have no chat.
+    fn is_sites_only(&self, _is_local: bool) -> bool {
         false
     }
 

@@ -6,7 +6,11 @@
 use std::net::IpAddr;
 
 use bytes::Bytes;
-use loop_atomjump::{Revision, post::Post};
+use loop_atomjump::{
+    Revision,
+    post::{Addressing, Post},
+};
+use loop_net::forwarded::authority;
 use loop_proto::{
     ids::{ForumKey, MessageId, RequestId},
     v1,
@@ -65,6 +69,8 @@ pub struct Client {
     pub session_kind: SessionKind,
     /// Its network address.
     pub address: IpAddr,
+    /// Whether it is on the machine of a hub that is not public, or is the operator.
+    pub is_local: bool,
     /// Whether another site's page or a link may have made a browser send the write. It then has no moderator's rights.
     pub is_foreign: bool,
     /// The origin of the page that has sent the write, or `null`. It is `None` for this server's pages and for programs.
@@ -131,6 +137,18 @@ impl Write {
     /// Returns whether the write needs a new message id.
     pub fn creates_message(&self) -> bool {
         self.post().is_some_and(|post| post.typing_id.is_none())
+    }
+
+    /// Returns whether the write was made on a page of another website than this server.
+    pub fn is_from_website(&self) -> bool {
+        let own_authority = authority(&self.client.base_url);
+        let is_other_page = |url: &str| !url.is_empty() && authority(url) != own_authority;
+        // AtomJump's script on a website names that website's owner, as `address:user`.
+        let names_owner =
+            |post: &Post| matches!(&post.addressing, Addressing::Verbatim { site, .. } if site.contains(':'));
+        self.page_url.as_deref().is_some_and(is_other_page)
+            || self.client.foreign_origin.as_deref().is_some_and(|origin| origin != "null")
+            || self.post().is_some_and(names_owner)
     }
 
     /// Returns the name under which the write creates its forum if that does not exist. Only a post creates one.

@@ -20,8 +20,8 @@ use crate::{
 #[derive(Args, Clone, Debug, Default, Deserialize, Serialize)]
 #[serde(default, rename_all = "kebab-case")]
 pub struct AddedOptions {
-    /// Whose chats this server hosts. This makes the choice once, and the dashboard changes it later [default: anybody's,
-    /// with a notice on a public server]
+    /// Whose chats this server hosts. This makes the choice once, and the dashboard changes it later [default: your own
+    /// sites; a hub that is not public also hosts the chats of clients on its machine]
     #[arg(long, env = "LOOP_HUB_SERVE", value_name = "WHOM")]
     pub serve: Option<Serve>,
     /// Group secrets that have leaked, separated by spaces. No hub is accepted by them, but peers that know only one of them

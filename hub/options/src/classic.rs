@@ -93,6 +93,7 @@ impl Options {
             ops_listen: Some((Ipv4Addr::LOCALHOST, own.above(OPERATORS_ABOVE)?).into()),
             cluster: Some(members?.join(",")),
             join_token: Some(join_token),
+            realtime: Some(true),
             ..Self::default()
         })
     }

@@ -289,8 +289,8 @@ pub struct Options {
     /// Let anybody read /metrics on --http-listen. Otherwise it needs the admin token there [default: false]
     #[arg(long, env = "LOOP_HUB_PUBLIC_METRICS", num_args = 0..=1, default_missing_value = "true", help_heading = BROWSERS)]
     pub public_metrics: Option<bool>,
-    /// Serve Socket.IO clients at /socket.io/ on --http-listen: presence and direct messages, for anybody
-    /// [default: true; after a switch to sites-only, only for users of sites]
+    /// Serve Socket.IO clients at /socket.io/ on --http-listen: presence and direct messages, for anybody and
+    /// under any name [default: only for users of sites, and for clients on the machine of a hub that is not public]
     #[arg(long, env = "LOOP_HUB_REALTIME", num_args = 0..=1, default_missing_value = "true", help_heading = SOCKET_IO)]
     pub realtime: Option<bool>,
     /// More ports for browsers, at the address of --http-listen, for pages with built-in port numbers:

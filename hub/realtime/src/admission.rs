@@ -7,10 +7,21 @@ use loop_proto::sites::Scope;
 
 use crate::core::receipt::Refusal;
 
+/// Who may use the open mode, in which clients choose their own names.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OpenTo {
+    /// Only users of sites are served.
+    Nobody,
+    /// Clients on this machine may, so that trying the product needs no option.
+    ThisMachine,
+    /// The operator has asked for the open mode.
+    Anybody,
+}
+
 /// The operator's rules for clients. Servers of the mesh are exempt.
 pub trait Admission: Send + Sync {
-    /// Whether clients outside sites are served now. If not, those that are connected are disconnected.
-    fn is_open(&self) -> bool;
+    /// Returns which clients outside sites are served now. If none is, those that are connected are disconnected.
+    fn open_to(&self) -> OpenTo;
 
     /// Counts a message from this address, and returns whether it is within the rate limit.
     fn takes_message(&self, from: IpAddr) -> bool;

@@ -102,7 +102,7 @@ impl EngineIoHandler for Clients {
 impl Clients {
     /// Whether a packet outside sites is not heard, because the open mode is closed or its connection belongs to a site.
     fn keeps_out(&self, id: ConnectionId, client: &Client, packet: &str) -> bool {
-        let is_open = self.realtime.is_open();
+        let is_open = self.realtime.is_open_for(&client.req_parts.extensions);
         let entered = packet.starts_with('0').then(|| match Packet::read(packet) {
             Ok(Packet::ConnectElsewhere(namespace)) => namespace,
             _ => DEFAULT,

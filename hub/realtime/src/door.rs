@@ -20,6 +20,7 @@ use http::{
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::{body::Body, service::Service, upgrade::OnUpgrade};
 use hyper_util::rt::TokioIo;
+use loop_net::callers::FromThisMachine;
 use loop_proto::v1;
 use tokio::time::{sleep, timeout};
 
@@ -127,7 +128,7 @@ impl Door {
     /// Where the open mode is closed, only clients that may sign on to a site are served. They say so after their session has begun.
     fn serves(&self, parts: &Parts) -> bool {
         let is_engine3 = || Query::read(parts.uri.query().unwrap_or_default()).is_engine3();
-        self.realtime.is_open() || !is_engine3() && self.realtime.has_sites()
+        self.realtime.is_open_for(&parts.extensions) || !is_engine3() && self.realtime.has_sites()
     }
 
     /// Answers a polling request that has come to another hub.
@@ -208,6 +209,9 @@ impl Door {
             // Engine.IO keeps the first request for as long as its session.
             request.extensions_mut().insert(seat);
             request.extensions_mut().insert(from);
+            if parts.extensions.get::<FromThisMachine>().is_some() {
+                request.extensions_mut().insert(FromThisMachine);
+            }
             if let Some(origin) = parts.headers.get(ORIGIN) {
                 let origin = origin.to_str().ok().filter(|origin| origin.len() <= ORIGIN_BYTES_MAX);
                 request.extensions_mut().insert(Origin(origin.unwrap_or("null").to_owned()));

@@ -440,8 +440,8 @@ async fn a_callback_says_delivered_only_when_the_recipient_has_fetched_the_messa
 async fn closing_disconnects_clients_and_leaves_the_servers_of_the_mesh() {
     struct Closed;
     impl crate::Admission for Closed {
-        fn is_open(&self) -> bool {
-            false
+        fn open_to(&self) -> crate::OpenTo {
+            crate::OpenTo::Nobody
         }
 
         fn takes_message(&self, _: IpAddr) -> bool {

@@ -19,6 +19,7 @@ use std::{
 };
 
 use engineioxide::Str;
+use loop_net::callers::FromThisMachine;
 use loop_proto::{
     overload::{Refusals, Resource},
     sites::Scope,
@@ -33,7 +34,7 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    admission::{Admission, SiteRules},
+    admission::{Admission, OpenTo, SiteRules},
     core::{
         classic::place,
         ledger::{Ledger, MESSAGES_MAX},
@@ -170,9 +171,18 @@ impl Realtime {
         }
     }
 
-    /// Whether clients outside sites are served now.
-    pub fn is_open(&self) -> bool {
-        self.admission.get().is_none_or(|admission| admission.is_open())
+    /// Returns which clients outside sites are served now.
+    pub fn open_to(&self) -> OpenTo {
+        self.admission.get().map_or(OpenTo::Anybody, |admission| admission.open_to())
+    }
+
+    /// Returns whether the open mode serves the client of a request with these extensions.
+    pub(crate) fn is_open_for(&self, extensions: &http::Extensions) -> bool {
+        match self.open_to() {
+            OpenTo::Nobody => false,
+            OpenTo::ThisMachine => extensions.get::<FromThisMachine>().is_some(),
+            OpenTo::Anybody => true,
+        }
     }
 
     /// How it is set.
@@ -562,7 +572,7 @@ impl Realtime {
     }
 
     fn look(&self) {
-        let (now, is_open) = (self.now(), self.is_open());
+        let (now, is_open) = (self.now(), self.open_to() != OpenTo::Nobody);
         let mut state = self.state.lock();
         let change = state.users.expire(now);
         if change != Change::Nothing {

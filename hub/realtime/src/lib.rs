@@ -20,7 +20,7 @@ mod storms;
 mod throttle;
 mod ways;
 
-pub use admission::{Admission, ChangedSites, SiteRules};
+pub use admission::{Admission, ChangedSites, OpenTo, SiteRules};
 pub use classic::keep as keep_classic_link;
 pub use door::Door;
 pub use forward::{Forward, Passed, Receipt};

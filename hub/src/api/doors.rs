@@ -11,7 +11,7 @@ use loop_devices::Door;
 use loop_hub_chat::calls::limits::Limits;
 use loop_hub_edge::{Mount, gateway::CallError};
 use loop_raft_store::adapter::StateReader;
-use loop_realtime::Admission;
+use loop_realtime::{Admission, OpenTo};
 
 /// The door at `/devices`, and how much anybody may ask there.
 pub struct DevicesDoor(pub Door, pub Arc<Limits>);
@@ -43,16 +43,21 @@ impl Mount for RealtimeDoor {
 pub struct RealtimeAdmission {
     /// `--realtime`, if it is set. It outranks the policy.
     pub choice: Option<bool>,
+    /// What holds without `--realtime`, unless the policy closes Socket.IO.
+    pub by_default: OpenTo,
     pub state: StateReader,
     pub limits: Arc<Limits>,
 }
 
 impl Admission for RealtimeAdmission {
-    fn is_open(&self) -> bool {
-        self.state.read(|state| {
-            let is_allowed = || !state.sites().policy().is_some_and(|policy| policy.closes_realtime);
+    fn open_to(&self) -> OpenTo {
+        self.state.read(|state| match self.choice {
             // A restore that another hub has awaited also ends the sessions that began here before it.
-            self.choice.unwrap_or_else(is_allowed) && !state.sites().backups().holds_visitors
+            _ if state.sites().backups().holds_visitors => OpenTo::Nobody,
+            Some(true) => OpenTo::Anybody,
+            Some(false) => OpenTo::Nobody,
+            None if state.sites().policy().is_some_and(|policy| policy.closes_realtime) => OpenTo::Nobody,
+            None => self.by_default,
         })
     }
 

@@ -310,6 +310,16 @@ impl HubGateway {
                 Some(Action::ChangeAddress(asked)) => {
                     return self.accounts.change_address(visitor, asked, deadline).await;
                 }
+                Some(Action::ClaimForum(_)) => {
+                    return self
+                        .accounts
+                        .claim_forum(&self.calls, visitor, &call.request.forum, deadline)
+                        .await;
+                }
+                Some(Action::SetForumPassword(asked)) => {
+                    let asked = (call.request.forum.as_str(), asked);
+                    return self.accounts.set_forum_password(&self.calls, visitor, asked, deadline).await;
+                }
                 Some(Action::Resume(asked)) => {
                     return self.accounts.resume_in(&call.request, visitor, &asked.token, deadline).await;
                 }

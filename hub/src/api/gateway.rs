@@ -310,8 +310,8 @@ impl Gateway for HubGateway {
         self.log.read(|state| state.sites().policy().is_some_and(|policy| policy.enabled))
     }
 
-    fn is_sites_only(&self) -> bool {
-        self.log.read(|state| state.sites().policy().is_some_and(|policy| policy.sites_only))
+    fn is_sites_only(&self, is_local: bool) -> bool {
+        self.log.read(|state| self.calls.policy_for(state, is_local).sites_only)
     }
 
     fn exposure(&self) -> Exposure {

@@ -116,6 +116,8 @@ pub struct HubConfig {
     pub is_self_contained: bool,
     /// The address that visitors open, if `--domain` or `--public-url` has named it.
     pub origin: Option<String>,
+    /// Whether `--serve anybody` is set.
+    pub serves_anybody: bool,
     /// Replicas of a new forum.
     pub replicas: usize,
     /// Replicas of a busy one.
@@ -327,6 +329,7 @@ impl HubConfig {
             anchor: AnchorConfig::read(&options)?,
             shared_options,
             is_self_contained: false,
+            serves_anybody: all.added.serve == Some(Serve::Anybody),
             origin: origin(&options, &cluster[&hub_id.get()].http)?,
             scripts: ScriptsConfig::read(&options)?,
             limits: limits::read(&options)?,

@@ -3,6 +3,7 @@
 use loop_hub_consensus::config::ConsensusConfig;
 use loop_hub_fleet::config::FleetConfig;
 use loop_hub_recovery::RecoveryConfig;
+use loop_net::{forwarded::authority, tls::is_this_machine};
 use loop_raft_store::log_store::Engine;
 
 use super::{HubConfig, LogEngineKind};
@@ -18,6 +19,12 @@ impl HubConfig {
         } else {
             format!("{scheme}://{address}")
         }
+    }
+
+    /// Returns whether other machines are meant to reach this hub's port for browsers, directly or through a proxy.
+    pub(crate) fn is_public(&self) -> bool {
+        let has_public_name = |url: &str| authority(url).is_some_and(|authority| !is_this_machine(authority));
+        !self.http_listen.ip().is_loopback() || has_public_name(&self.public_url())
     }
 
     /// The address in links that leave this hub: in mails, webhooks and invitations.

@@ -15,10 +15,10 @@ use loop_raft_store::{
     adapter::StateReader,
     machine::{Hosting, HubState},
 };
-use loop_realtime::Realtime;
+use loop_realtime::{OpenTo, Realtime};
 use metrics::gauge;
 
-use crate::config::{HubConfig, Serve};
+use crate::config::HubConfig;
 
 /// Returns the function that finds them.
 pub fn beside(
@@ -38,29 +38,17 @@ pub fn beside(
     }
 }
 
-const OPEN_TO_STRANGERS: &str = "anybody on the internet can open chats of their own on this server, and you have not chosen that: choose in \
-                                 the dashboard's set-up, or start the hub with `--serve own-sites` or `--serve anybody`";
-const CHOICE_WAITS: &str = "anybody on the internet can open chats of their own on this server, because `--serve` takes effect only once \
-                            all hubs are upgraded";
 const OPEN_REALTIME: &str = "this server is for your own sites, but `--realtime true` lets anybody relay Socket.IO messages through this hub";
 const BINARY_LOG: &str = "the projection's database writes every row to its binary log too, where erased data stays until that log \
                           expires: grant its user SESSION_VARIABLES_ADMIN (MySQL) or BINLOG ADMIN (MariaDB), and restart this hub";
 
 /// Returns the function that finds what the operator should know, although nothing fails.
-pub fn notes(
-    config: &HubConfig,
-    state: StateReader,
-    projection: Option<Arc<Projection>>,
-    realtime: Arc<Realtime>,
-) -> Beside {
-    let is_public = config.origin.is_some() || !config.http_listen.ip().is_loopback();
-    let open = if config.serve_choice() == Some(Serve::OwnSites) { CHOICE_WAITS } else { OPEN_TO_STRANGERS };
+pub fn notes(state: StateReader, projection: Option<Arc<Projection>>, realtime: Arc<Realtime>) -> Beside {
     Box::new(move || {
-        let hosting = state.read(HubState::hosting);
-        let is_open = is_public && hosting == Hosting::Unchosen;
-        let is_relaying = hosting == Hosting::OwnSites && realtime.is_open();
+        let is_relaying =
+            state.read(HubState::hosting) == Hosting::OwnSites && realtime.open_to() == OpenTo::Anybody;
         let is_logged = projection.as_ref().is_some_and(|projection| projection.fills_binary_log());
-        let notes = [(is_open, open), (is_relaying, OPEN_REALTIME), (is_logged, BINARY_LOG)];
+        let notes = [(is_relaying, OPEN_REALTIME), (is_logged, BINARY_LOG)];
         notes.into_iter().filter(|(applies, _)| *applies).map(|(_, note)| note.to_owned()).collect()
     })
 }

@@ -131,12 +131,7 @@ pub(super) async fn open(
         Box::new(Vec::new),
     );
     health.watch_services(beside(io, https, &config, projection.clone()));
-    health.watch_notes(super::beside::notes(
-        &config,
-        log.state().clone(),
-        projection.clone(),
-        mesh.realtime.clone(),
-    ));
+    health.watch_notes(super::beside::notes(log.state().clone(), projection.clone(), mesh.realtime.clone()));
     health.watch_admission(placement.clone(), content.clone());
     watch_resources(&health, &config, &env, windows.clone());
     let devices = mounts::directory(&config, &env.io, &mesh, &log, &shutdown);
@@ -255,6 +250,7 @@ impl Parts {
 
     fn calls(&self) -> Calls {
         Calls {
+            serves_anybody: self.config.serves_anybody,
             log: self.log.clone(),
             windows: self.windows.clone(),
             waiters: self.browsers.waiters.clone(),

@@ -9,7 +9,7 @@ use std::{
 use loop_net::private_file;
 use loop_proto::hub_folder::{ADMIN_TOKEN_FILE, OPS_ADDRESS_FILE};
 use loop_raft_store::machine::{Hosting, HubState, level};
-use loop_realtime::Realtime;
+use loop_realtime::{OpenTo, Realtime};
 use tokio::time::sleep;
 
 use super::{parts::Parts, ports::Ports};
@@ -54,6 +54,7 @@ pub fn welcome(hub: &Parts, ports: &Ports) -> io::Result<Option<impl Future<Outp
          manage     hubctl --data-dir {dir} status\n"
     );
     let is_choosing = config.serve_choice().is_some();
+    let is_local = !config.is_public();
     let mut waiting = Some(format!("Visitors wait for a restore: hubctl --data-dir {dir} restore BACKUP\n"));
     let archive_advice = format!(
         "archive    hubctl --data-dir {dir} archive on (a peer and one key then bring this server back)\n"
@@ -65,10 +66,10 @@ pub fn welcome(hub: &Parts, ports: &Ports) -> io::Result<Option<impl Future<Outp
             let report = admin.health.report();
             // Whoever sees "Ready." may rely on the choice. Hubs of an earlier release keep it from being made.
             let awaits_choice = is_choosing
-                && admin
-                    .log
-                    .read(|state| state.hosting() == Hosting::Unchosen && state.level() >= level::MOVES);
-            if report.ready && !awaits_choice && !(is_choosing && admin.log.awaits_first_level()) {
+                && admin.log.read(|state| {
+                    state.chosen_hosting() == Hosting::Unchosen && state.level() >= level::MOVES
+                });
+            if report.ready && !awaits_choice && !admin.log.awaits_first_level() {
                 break;
             }
             if let Some(line) = waiting.take_if(|_| report.quorum && report.awaits_restore) {
@@ -76,8 +77,7 @@ pub fn welcome(hub: &Parts, ports: &Ports) -> io::Result<Option<impl Future<Outp
             }
             sleep(CHECK_EVERY).await;
         }
-        let is_sites_only =
-            admin.log.read(|state| state.sites().policy().is_some_and(|policy| policy.sites_only));
+        let is_sites_only = admin.log.read(|state| state.policy_for(is_local).sites_only);
         text += if is_sites_only {
             "embed      create a site in the dashboard, which then shows the line for your pages\n"
         } else {
@@ -109,11 +109,16 @@ fn is_unused(state: &HubState) -> bool {
     counts.forums == 0 && counts.accounts == 0 && !state.has_archive()
 }
 
-/// Socket.IO is on by default and asks for no login, so every start says whether it is open.
+/// The open mode of Socket.IO asks for no login, so every start says who can use it.
 pub fn socket_io(realtime: &Realtime) -> &'static str {
-    match realtime.is_open() {
-        true => "open to anybody at /socket.io/, for direct messages (--realtime false turns it off)",
-        false => "closed to clients without a site's token (--realtime true opens it)",
+    match realtime.open_to() {
+        OpenTo::Anybody => {
+            "open to anybody at /socket.io/, for direct messages (--realtime false turns it off)"
+        }
+        OpenTo::ThisMachine => {
+            "open to this machine at /socket.io/, for direct messages (--realtime true opens it to all)"
+        }
+        OpenTo::Nobody => "closed to clients without a site's token (--realtime true opens it)",
     }
 }
 

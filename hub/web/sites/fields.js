@@ -23,6 +23,7 @@ const FIELDS = {
   hold_first: [flag(), 'hold-first'],
   hold_links: [flag(), 'hold-links'],
   hold_words: [list(/[\n,;，；、､،؛]/), 'hold-words', 'hold-words-hint'],
+  only_team_opens_forums: [flag(), 'team-opens-forums'],
   allow_floods: [flag(true), 'limit-floods'],
   privacy_url: [oneLine({ type: 'url', dir: 'ltr' }), 'privacy-url', 'privacy-url-hint'],
   mail: [flag(), 'site-mail'],

@@ -43,8 +43,8 @@ function sentenceTrial(site, typed) {
  */
 function rulesForm(site, stored, redraw) {
   const trial = () => sentenceTrial(site, () => ({ hold_links: typed().hold_links, hold_words: typed().hold_words.values }));
-  // What is written to the team is never held for its words.
-  const holding = site.desk ? [] : ['hold_first', 'hold_links', 'hold_words', ...trial()];
+  // At a desk, each visitor opens a forum, and what is written to the team is never held for its words.
+  const holding = site.desk ? [] : ['only_team_opens_forums', 'hold_first', 'hold_links', 'hold_words', ...trial()];
   const parts = ['name', 'origins', 'slow_mode_s', 'accounts_only', ...holding, 'allow_floods', 'privacy_url'];
   const { form, typed } = settingsForm(site.id, stored, parts, async () => (typed().name === site.settings.name ? undefined : redraw()));
   return form;

@@ -17,6 +17,10 @@ pub struct CameFrom(pub SocketAddr);
 #[derive(Clone, Copy, Debug)]
 pub struct OverTls;
 
+/// In the extensions of a request that a client on this machine has sent directly to a hub that is not public.
+#[derive(Clone, Copy, Debug)]
+pub struct FromThisMachine;
+
 /// In the extensions of a request of a hub that has proved by its certificate to be of this one's group.
 #[derive(Clone, Copy, Debug)]
 pub struct ByHub;

@@ -5,9 +5,44 @@
 
 use std::net::{IpAddr, Ipv4Addr};
 
-use http::{Extensions, HeaderMap, header::FORWARDED};
+use http::{
+    Extensions, HeaderMap, Request, Version,
+    header::{CONNECTION, FORWARDED, HOST, HeaderName},
+};
 
-use crate::{callers::CameFrom, proxies::TrustedProxies};
+use crate::{callers::CameFrom, proxies::TrustedProxies, tls::is_this_machine};
+
+/// Returns whether a client on this machine has sent a request, and no proxy has forwarded it.
+///
+/// Any trace of a proxy counts, whether or not that proxy is trusted. A tunnel that leaves no trace shows in the host's name.
+pub fn is_from_this_machine<B>(request: &Request<B>) -> bool {
+    let headers = request.headers();
+    let connected = request.extensions().get::<CameFrom>();
+    let is_loopback = connected.is_some_and(|CameFrom(from)| from.ip().to_canonical().is_loopback());
+    let host = headers.get(HOST).and_then(|host| host.to_str().ok()).or_else(|| request.uri().host());
+    // With a bare `proxy_pass`, nginx adds no header of its own and names the hub as the host. Only this combination gives it away.
+    let is_bare_nginx = request.version() == Version::HTTP_10
+        && headers.get(CONNECTION).is_some_and(|value| value == "close");
+    is_loopback
+        && host.is_none_or(names_this_machine)
+        && !is_bare_nginx
+        && !headers.keys().any(is_set_by_proxies)
+}
+
+/// Returns the host and port of a URL.
+pub fn authority(url: &str) -> Option<&str> {
+    let (_, rest) = url.split_once("://")?;
+    rest.split(['/', '?', '#']).next()
+}
+
+fn names_this_machine(host: &str) -> bool {
+    is_this_machine(host) || host == "[::1]"
+}
+
+fn is_set_by_proxies(name: &HeaderName) -> bool {
+    let name = name.as_str();
+    name.starts_with("x-forwarded-") || matches!(name, "forwarded" | "via" | "x-real-ip" | "cf-connecting-ip")
+}
 
 /// The browser's address. Each proxy on the way names last in `X-Forwarded-For` from where it was asked. So it is the last address that is
 /// no trusted proxy's; what is before that are the browser's own words.
@@ -126,9 +161,31 @@ fn list<'a>(headers: &'a HeaderMap, name: &str) -> impl Iterator<Item = Option<&
 
 #[cfg(test)]
 mod tests {
-    use http::Request;
-
     use super::*;
+
+    #[test]
+    fn a_forwarded_request_is_not_from_this_machine() {
+        let is_local = |connected: &str, version, (name, value): (&str, &str)| {
+            let request = Request::builder().version(version).extension(CameFrom(connected.parse().unwrap()));
+            is_from_this_machine(&request.header(name, value).body(()).unwrap())
+        };
+        for host in ["127.0.0.1:8080", "localhost", "[::1]:8080", "[::1]"] {
+            assert!(is_local("127.0.0.1:5000", Version::HTTP_11, ("host", host)), "{host}");
+            assert!(!is_local("192.0.2.1:5000", Version::HTTP_11, ("host", host)), "{host}");
+        }
+        for header in [
+            ("host", "chat.example.org"),
+            ("x-forwarded-for", "127.0.0.1"),
+            ("x-forwarded-proto", "https"),
+            ("forwarded", "for=192.0.2.1"),
+            ("via", "1.1 Caddy"),
+            ("x-real-ip", "192.0.2.1"),
+        ] {
+            assert!(!is_local("127.0.0.1:5000", Version::HTTP_11, header), "{header:?}");
+        }
+        assert!(is_local("127.0.0.1:5000", Version::HTTP_11, ("connection", "close")));
+        assert!(!is_local("127.0.0.1:5000", Version::HTTP_10, ("connection", "close")));
+    }
 
     /// Where a request comes from, if these are the trusted proxies.
     fn from(connected: &str, forwarded: &[&str], proxies: &str) -> String {

@@ -81,6 +81,7 @@ fates! { of_state of HubState {
     // The functions below go through the parts of these.
     forums | accounts | sessions | uploads | sites => Carried,
     bounds | manifest | message_key | tombstones | plugins_change_texts | is_open_by_choice => Carried,
+    is_open_since_upgrade => Rebuilt("A backup has it as the choice to serve anybody."),
     secrets => Rebuilt("The key of desks' passes is carried. The rest is about the old server's dashboard and archive."),
     next_message | next_user => Rebuilt("A restore sets the backup's ids apart."),
     authors | fingerprints | last_said => FROM_ROWS,
@@ -105,6 +106,7 @@ fates! { of_forum of Forum {
 
 fates! { of_access of Access {
     owner | password | is_assisted => Carried,
+    claim => Rebuilt("A claim that was made is carried. Nobody can claim a restored forum."),
     passwords => ROUNDS,
     group_user => Rebuilt("`Forum::group_user` takes it from the list of subscribers, which follows the forum's row."),
     is_writable => FROM_ROWS,

@@ -153,6 +153,8 @@ pub struct OpenForum {
     pub site: Option<(Scope, String)>,
     /// The confinement that it had elsewhere.
     pub confinement: v1::ConfinementRecord,
+    /// Whether its only author may make it their own.
+    pub is_claimable: bool,
 }
 
 /// Makes a volunteer's machine known.
@@ -387,7 +389,8 @@ impl TryFrom<v1::OpenForum> for OpenForum {
         at_most("title", wire.title.chars().count(), TITLE_CHARS_MAX)?;
         let (site, confinement) =
             (Scope::from_bytes(&wire.site).zip(Some(wire.name)), wire.confinement.unwrap_or_default());
-        Ok(Self { key, replicas, title: wire.title, decays_at_s: wire.decays_at_s, site, confinement })
+        let v1::OpenForum { title, decays_at_s, is_claimable, .. } = wire;
+        Ok(Self { key, replicas, title, decays_at_s, site, confinement, is_claimable })
     }
 }
 

@@ -15,6 +15,7 @@ use super::{
     accounts::Account,
     aside::Kept,
     bounds::Bounds,
+    claims,
     clock::{self, ClockChange},
     content::ContentFile,
     edits, encryption,
@@ -368,6 +369,10 @@ fn raise_level(state: &mut HubState, to: u32, proposal: RequestId) {
         encryption::begin(state, proposal);
         state.sessions.round_locations();
         state.old_plaintext.has_old_users = state.newest() > 0;
+    }
+    if state.level < level::SAFE_DEFAULTS && to >= level::SAFE_DEFAULTS {
+        state.is_open_since_upgrade = state.is_open_by_earlier_default();
+        claims::forget_guest_owners(state);
     }
     state.level = to;
 }

@@ -16,6 +16,7 @@ use loop_proto::{
 };
 
 use super::{
+    claims::Claim,
     forum_index::{ForumIndex, Holdings, ListLengths, Traits},
     gap::{Donor, Gap},
     occupancy::Occupancy,
@@ -65,6 +66,8 @@ pub struct Forum {
 pub struct Access {
     /// The user who may change this, and what the forum is called, while logged in to an account.
     pub owner: Option<u32>,
+    /// Who can become its owner, or whether its owner has become that by a claim.
+    pub claim: Claim,
     /// What the password is compared with that readers must give; `None`: the hubs keep none.
     pub password: Option<Arc<str>>,
     /// How many passwords there were: whoever has given an earlier one has not given this one.

@@ -160,7 +160,7 @@ pub const ROTATION: u32 = MOVES;
 #[doc(hidden)]
 pub const SITE_EXTRAS: u32 = MOVES;
 /// From here on the state decides as version 2.0 does: being first, or naming an address, grants nothing.
-pub const SAFE_DEFAULTS: u32 = 33;
+pub const SAFE_DEFAULTS: u32 = loop_proto::extension::SAFE_DEFAULTS_LEVEL;
 /// The newest level that this version knows.
 pub const KNOWN: u32 = SAFE_DEFAULTS;
 
@@ -438,6 +438,8 @@ pub const fn needed(body: &Body) -> u32 {
         Body::BackupStep(step) => of_backup_step(step),
         Body::ChangeSites(change) if loop_proto::extension::is_carrier(change) => of_extension(change),
         Body::ChangeSites(change) => of_sites(change),
+        Body::OpenForum(open) if open.is_claimable => SAFE_DEFAULTS,
+        Body::ChangeForum(change) if change.claimant != 0 => SAFE_DEFAULTS,
         Body::OpenForum(open) if open.confinement.is_some() => CONFINEMENT,
         Body::ChangeAddress(_) => INVITATIONS,
         Body::AskMail(ask) if ask.kind == v1::MailKind::NewAddress as i32 => INVITATIONS,

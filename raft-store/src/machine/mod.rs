@@ -15,6 +15,7 @@ pub mod authors;
 #[doc(hidden)]
 pub mod backup_fates;
 pub mod bounds;
+mod claims;
 mod clock;
 pub mod command;
 mod confinement;
@@ -89,6 +90,7 @@ pub use accounts::{Account, Accounts};
 pub use aside::Aside;
 pub use attendance::Attendance;
 pub use bounds::Bounds;
+pub use claims::Claim;
 pub use command::{Command, Stamped, Unreadable};
 pub use content::{ContentFile, Manifest};
 #[doc(hidden)]

@@ -59,8 +59,10 @@ pub struct HubState {
     pub(super) reminders: Reminders,
     /// The operator lets the plugins of listed and trusted peers change the texts of messages.
     pub(super) plugins_change_texts: bool,
-    /// The operator has chosen to serve anybody. A new server does that too, so its policy does not show the choice.
+    /// The operator has chosen to serve anybody. A new server stores the same policy, so that does not show the choice.
     pub(super) is_open_by_choice: bool,
+    /// The server served anybody, and was in use, when it was upgraded to the level at which new ones begin closed.
+    pub(super) is_open_since_upgrade: bool,
     pub(super) peers: Peers,
     pub(super) forums: Forums,
     pub(super) invitations: Invitations,
@@ -156,6 +158,7 @@ impl HubState {
             reminders: Reminders::default(),
             plugins_change_texts: false,
             is_open_by_choice: false,
+            is_open_since_upgrade: false,
             peers: Peers::default(),
             forums: Forums::new(bounds.forum_id_first),
             invitations: Invitations::default(),

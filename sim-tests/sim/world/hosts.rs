@@ -264,6 +264,7 @@ impl HubHost {
         // Less than an operator may choose: a simulated run is short, and its few visitors write for many.
         Ok(HubConfig {
             limits: LimitsConfig::default(),
+            serves_anybody: true,
             retained_records: tuning.retained_records,
             peer_queue: tuning.peer_queue,
             suspension_ms: SUSPENSION_MS,

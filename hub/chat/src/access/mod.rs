@@ -3,6 +3,7 @@
 mod grant;
 pub(crate) mod logouts;
 mod names;
+mod new_forums;
 mod replies;
 mod resumption;
 mod routing;
@@ -10,6 +11,7 @@ pub(crate) mod weak_sessions;
 
 pub(crate) use grant::Grant;
 pub(crate) use names::is_mistyped_site;
+pub(crate) use new_forums::check_new_forum;
 pub(crate) use replies::{Original, is_shared_with, recipient_of_reply};
 pub(crate) use resumption::{Resumed, Way, can_resume, pass_of, read_pass};
 pub(crate) use routing::{Route, check_route, forum_of_recipient, own_forum};

@@ -6,6 +6,7 @@
 pub(crate) mod address;
 mod by_mail;
 mod by_operator;
+mod claims;
 mod contacts;
 mod identity;
 mod links;

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use futures::future::BoxFuture;
 use loop_atomjump::{
-    Answer, Role, fake_ip, new_rows, normalize,
+    Answer, PASSWORD_BYTES_MAX, Role, fake_ip, new_rows, normalize,
     options::{self, Asked, ForumPassword, Options, Outcome, Standing},
 };
 use loop_hub_consensus::log::{AgreedLog, Change, ProposeError};
@@ -21,6 +21,7 @@ use loop_raft_store::{
 use tokio::time::Instant;
 
 use super::{
+    claims::account_user,
     links::Links,
     passwords::Passwords,
     refused::Refused,
@@ -131,7 +132,7 @@ impl Accounts {
                 Asked::Usercode => self.usercode(visit).await,
                 Asked::Subscribe(password) => self.subscribe(visit, &password).await,
                 Asked::Unsubscribe => self.unsubscribe(visit).await,
-                Asked::Options(options) => Ok(self.options(visit, &options).await?.answer()),
+                Asked::Options(options) => Ok(self.options(visit, &options).await?.answer_to(&options)),
             },
         }
     }
@@ -181,11 +182,39 @@ impl Accounts {
             // That is for getting its messages by mail without an account, whoever's address it is.
             return Ok(Outcome::SubscriptionDenied);
         }
+        if matches!(&options.new_forum_password, Some(ForumPassword::Some(new)) if new.len() > PASSWORD_BYTES_MAX)
+        {
+            return Ok(Outcome::Failure);
+        }
         // Whoever is told that a password was wrong has changed nothing.
         let outcome = self.log_in(visit, options).await?;
-        let Outcome::LoggedIn { user, .. } = outcome else { return Ok(outcome) };
-        let is_renamed = self.settle(visit, options).await?;
-        Ok(Outcome::LoggedIn { user, reload: is_renamed || !options.forum_password.is_empty() })
+        if !matches!(outcome, Outcome::LoggedIn { .. } | Outcome::NewUser(_)) {
+            return Ok(outcome);
+        }
+        let is_renamed = match self.forum_to_change(visit, options).await? {
+            Some(forum) => self.settle(visit, forum, options).await?,
+            None if options.needs_owner() => return Ok(Outcome::Failure),
+            None => false,
+        };
+        Ok(match outcome {
+            Outcome::LoggedIn { user, .. } => {
+                Outcome::LoggedIn { user, reload: is_renamed || !options.forum_password.is_empty() }
+            }
+            other => other,
+        })
+    }
+
+    /// Returns the visit's forum if the visitor owns it. Whoever changes a forum's settings claims it by that, if they may.
+    async fn forum_to_change(&self, visit: &Visit, options: &Options) -> Result<Option<ForumId>, CallError> {
+        let Some(forum) = visit.forum else { return Ok(None) };
+        self.log.fresh(visit.deadline).await?;
+        let role = |state: &HubState| state.role_of(state.session(&visit.session_id).map(Arc::as_ref), forum);
+        let is_owner = match self.log.read(|state| account_user(state, &visit.session_id)) {
+            _ if self.log.read(role) == Role::Owner => true,
+            Some(user) if options.needs_owner() => self.claim(user, forum, visit.deadline).await?,
+            _ => false,
+        };
+        Ok(is_owner.then_some(forum))
     }
 
     async fn log_in(&self, visit: &mut Visit, options: &Options) -> Result<Outcome, CallError> {
@@ -336,14 +365,8 @@ impl Accounts {
         }
     }
 
-    /// Changes the forum as its owner wants it; nobody else's word counts. Whether its title is another one.
-    async fn settle(&self, visit: &Visit, options: &Options) -> Result<bool, CallError> {
-        let Some(forum) = visit.forum else { return Ok(false) };
-        self.log.fresh(visit.deadline).await?;
-        let role = |state: &HubState| state.role_of(state.session(&visit.session_id).map(Arc::as_ref), forum);
-        if self.log.read(role) != Role::Owner {
-            return Ok(false);
-        }
+    /// Changes the forum as its owner wants it. Returns whether its title is another one.
+    async fn settle(&self, visit: &Visit, forum: ForumId, options: &Options) -> Result<bool, CallError> {
         if let Some(read_only) = options.read_only {
             self.set_read_only(forum, read_only, visit.deadline).await?;
         }
@@ -351,7 +374,9 @@ impl Accounts {
         let password = match &options.new_forum_password {
             None => None,
             Some(ForumPassword::None) => Some(String::new()),
-            Some(ForumPassword::Some(password)) => self.passwords.hash(password).await?,
+            Some(ForumPassword::Some(password)) => {
+                Some(self.passwords.hash(password).await?.ok_or(CallError::Overloaded)?)
+            }
         };
         let limit = held.subscribers_limit.unwrap_or_default();
         let assisted = self.log.read(|state| {
@@ -361,6 +386,7 @@ impl Accounts {
         let change = v1::ChangeForum {
             forum_id: forum.get(),
             owner: None,
+            claimant: 0,
             password,
             title: options.title.clone().filter(|title| *title != held.title),
             subscribers_limit: options.subscribers_limit.clone().filter(|new| *new != limit),
@@ -522,6 +548,9 @@ impl Accounts {
             email: of.email().to_owned(),
             name: called.unwrap_or_else(|| of.name().to_owned()),
             is_owner: role == Role::Owner,
+            may_claim: of.user().zip(forum).is_some_and(|(user, forum)| {
+                !of.email().is_empty() && self.log.read(|state| state.may_claim(user, forum))
+            }),
             is_protected,
             may_read: role != Role::ShutOut,
             is_subscriber: false,

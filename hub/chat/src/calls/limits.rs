@@ -125,6 +125,7 @@ impl Limits {
             Some(Action::LeaveAddress(_) | Action::CreateWebhook(_) | Action::TestWebhook(_)) => {
                 (&self.messages, MESSAGE)
             }
+            Some(Action::ClaimForum(_) | Action::SetForumPassword(_)) => (&self.messages, MESSAGE),
             Some(Action::SignIn(_) | Action::Resume(_)) => (&self.messages, 1),
             Some(
                 Action::ListInbox(_)

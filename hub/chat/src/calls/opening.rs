@@ -1,4 +1,4 @@
-//! Creates a forum for its first post, and enters it in its site.
+//! Creates a forum for its first post or for its owner, and enters it in its site.
 
 use std::time::Duration;
 
@@ -10,13 +10,17 @@ use loop_hub_gateway::{
 };
 use loop_proto::{
     ids::{ForumId, ForumKey},
-    sites::Scope,
-    v1::{self, RejectionCode},
+    sites::{FRONT_PAGE_FORUM, Scope},
+    v1::{self, RejectionCode, command::Body},
 };
-use loop_raft_store::machine::sites::{Entry, Value};
+use loop_raft_store::machine::{
+    HubState, level,
+    sites::{Entry, Value},
+};
 use tokio::time::{Instant, sleep};
 
 use super::{parts::Calls, refused::not_agreed};
+use crate::access::check_new_forum;
 
 /// A new cluster gets its key within a few round trips, unless one of its hubs has not started yet.
 const KEY_WAIT: Duration = Duration::from_secs(2);
@@ -38,8 +42,12 @@ impl Calls {
         let Some(name) = write.opens() else { return Ok(known) };
         let forum = match known {
             Some(forum) => forum,
-            None => Box::pin(self.open(&write.forum, name, site, deadline)).await?,
+            None => Box::pin(self.open(&write.forum, name, site, !write.is_from_website(), deadline)).await?,
         };
+        // A typing notice may have opened the forum, and it does not say on which page it was written.
+        if self.log.read(|state| is_claimable(state, forum)) && write.is_from_website() {
+            Box::pin(self.rule_out_claims(forum, deadline)).await?;
+        }
         let key = write.forum.key;
         if let Some(site) = site
             && self.log.read(|state| state.sites().of_forum(key).is_none())
@@ -47,6 +55,49 @@ impl Calls {
             Box::pin(self.enter_in_site(site, key, name, deadline)).await?;
         }
         Ok(Some(forum))
+    }
+
+    /// Refuses a client who may not open the forum of this name, unless that exists.
+    pub(crate) async fn allow_opening(
+        &self,
+        session_id: &str,
+        is_local: bool,
+        name: &[u8],
+        deadline: Instant,
+    ) -> Result<(), CallError> {
+        let check = |state: &HubState| match state.forum_by_key(ForumKey::of_name(name)) {
+            Some(_) => Ok(()),
+            None => check_new_forum(state, &self.policy_for(state, is_local), session_id, name),
+        };
+        if self.log.read(check).is_ok() {
+            return Ok(());
+        }
+        // The forum, its site or the policy may have come a moment ago, through another hub.
+        self.log.fresh(deadline).await?;
+        self.log.read(check)
+    }
+
+    /// Creates a forum without a message, so that its owner can protect it before anything is written.
+    pub(crate) async fn open_empty(
+        &self,
+        name: &str,
+        site: Option<Scope>,
+        deadline: Instant,
+    ) -> Result<ForumId, CallError> {
+        let target = Target::named(name);
+        let forum = self.open(&target, name.as_bytes(), site, true, deadline).await?;
+        if let Some(site) = site {
+            self.enter_in_site(site, target.key, name.as_bytes(), deadline).await?;
+        }
+        self.log.fresh(deadline).await?;
+        Ok(forum)
+    }
+
+    async fn rule_out_claims(&self, forum: ForumId, deadline: Instant) -> Result<(), CallError> {
+        let change = v1::ChangeForum { forum_id: forum.get(), owner: Some(0), ..Default::default() };
+        let within = deadline.saturating_duration_since(Instant::now());
+        let proposed = self.log.propose(Body::ChangeForum(change), within).await;
+        proposed.map_err(|error| not_agreed(&error, |_| CallError::Overloaded))
     }
 
     /// Holds a private post back until a new cluster can encrypt it.
@@ -63,15 +114,20 @@ impl Calls {
         Ok(())
     }
 
-    /// Creates a forum on the least loaded peers.
+    /// Creates a forum on the least loaded peers. It is `personal` unless it is begun on another website's page.
     async fn open(
         &self,
         forum: &Target,
         name: &[u8],
         site: Option<Scope>,
+        is_personal: bool,
         deadline: Instant,
     ) -> Result<ForumId, CallError> {
         let key = forum.key;
+        let is_claimable = is_personal
+            && site.is_none()
+            && name != FRONT_PAGE_FORUM.as_bytes()
+            && self.log.read(HubState::level) >= level::SAFE_DEFAULTS;
         let site_name =
             self.log.read(|state| Some(state.sites().site(site?)?.settings.as_ref()?.name.clone()));
         let title = site_name.map_or_else(|| new_rows::title(name), |name| new_rows::clean_title(&name));
@@ -94,6 +150,7 @@ impl Calls {
                 site: site.map(|site| site.to_bytes()).unwrap_or_default(),
                 name: site.map(|_| String::from_utf8_lossy(name).into_owned()).unwrap_or_default(),
                 confinement: None,
+                is_claimable,
             };
             let error = match self.log.propose(open, deadline.saturating_duration_since(Instant::now())).await
             {
@@ -126,6 +183,10 @@ impl Calls {
             })
         })
     }
+}
+
+fn is_claimable(state: &HubState, forum: ForumId) -> bool {
+    state.forum(forum).is_some_and(|forum| forum.access.claim.is_pending())
 }
 
 fn not_opened(error: &ProposeError) -> CallError {

@@ -6,8 +6,8 @@
 use loop_atomjump::post::{Addressing, Recipient};
 use loop_hub_consensus::log::PROPOSE_WITHIN;
 use loop_hub_gateway::{CallError, write::Write};
-use loop_proto::{ids::ForumId, v1};
-use loop_raft_store::machine::HubState;
+use loop_proto::{ids::ForumId, sites::Denial, v1};
+use loop_raft_store::machine::{Claim, HubState};
 use tokio::time::Instant;
 
 use super::parts::Calls;
@@ -26,6 +26,15 @@ pub(super) fn owner_of(state: &HubState, forum: ForumId) -> Option<u32> {
     forum.access.owner.filter(|owner| state.accounts().of_user(*owner).is_some())
 }
 
+/// Returns whether a forum's owner must not be taken for "the team" by somebody who writes there.
+///
+/// Anybody can claim an unused name, also one that a website is about to show. Whoever has got the forum's password knows its owner,
+/// unless a website has sent them there.
+pub(super) fn may_be_stranger(state: &HubState, forum: ForumId, is_from_website: bool) -> bool {
+    let claimed = state.forum(forum).filter(|forum| forum.access.claim == Claim::Made);
+    claimed.is_some_and(|forum| is_from_website || !forum.is_private())
+}
+
 fn detour(state: &HubState, id: ForumId) -> Option<Detour> {
     let forum = state.forum(id).filter(|forum| state.sites().of_forum(forum.key).is_none())?;
     let subscriber =
@@ -41,6 +50,12 @@ impl Calls {
     pub(super) async fn reach_owners(&self, write: &mut Write, deadline: Instant) -> Result<(), CallError> {
         let is_to_owners = write.post().is_some_and(|post| post.recipient == Recipient::Staff);
         let Some(forum) = is_to_owners.then(|| self.target_of(write)).flatten() else { return Ok(()) };
+        // The owner may have moved the forum into a site. A page that names that site vouches for its team.
+        if write.client.stated_site.is_none()
+            && self.log.read(|state| may_be_stranger(state, forum, write.is_from_website()))
+        {
+            return Err(Denial::NotTheTeam.into());
+        }
         if self.log.read(|state| detour(state, forum)).is_none() {
             return Ok(());
         }

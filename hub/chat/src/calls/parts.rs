@@ -11,7 +11,11 @@ use loop_hub_fleet::{
 };
 use loop_hub_gateway::{ClientCall, write::Write};
 use loop_net::{traces::Traces, turns::Turns};
-use loop_proto::ids::{ForumId, HubTime};
+use loop_proto::{
+    ids::{ForumId, HubTime},
+    v1,
+};
+use loop_raft_store::machine::HubState;
 
 use super::{downloads::Downloads, waiters::Waiters};
 use crate::{
@@ -50,11 +54,18 @@ pub struct Calls {
     pub pressure: Pressure,
     /// Whether people can confirm their addresses.
     pub sends_mail: bool,
+    /// Whether `--serve anybody` is set. That holds from the start, and not only once the choice is recorded.
+    pub serves_anybody: bool,
     /// Where webhooks may lead, beside public addresses.
     pub webhook_networks: Arc<[IpNetwork]>,
 }
 
 impl Calls {
+    /// Returns the operator's policy, as it holds for a client on this machine or for any other one.
+    pub fn policy_for(&self, state: &HubState, is_local: bool) -> v1::SitePolicy {
+        state.policy_for(is_local || self.serves_anybody)
+    }
+
     /// The forum the call is routed by, if somebody has opened it.
     pub(crate) fn forum_of(&self, call: &ClientCall) -> Option<ForumId> {
         call.forum.and_then(|key| self.log.read(|state| state.forum_by_key(key)))

@@ -42,11 +42,9 @@ impl Calls {
             self.address(scope, write, original, &mut sender, deadline).await;
             return Ok((scope, Verdict::Publish(Some(sender))));
         }
-        let may_be_new_site = |site| {
-            self.target_of(write).is_none() && self.log.read(|state| state.sites().site(site).is_none())
-        };
-        if write.opens().and_then(Scope::of_prefix).is_some_and(may_be_new_site) {
-            self.log.fresh(deadline).await?;
+        if let Some(name) = write.opens().filter(|_| self.target_of(write).is_none()) {
+            Box::pin(self.allow_opening(&write.client.session_id, write.client.is_local, name, deadline))
+                .await?;
         }
         let mut screened = self.screen_here(write);
         // A ban may have been lifted, or a moderator have logged in, a moment ago through another hub.

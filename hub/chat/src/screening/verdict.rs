@@ -113,11 +113,7 @@ impl<'a> Screening<'a> {
         if state.is_of_other_site(&client.session_id, scope) {
             return Err(Denial::OtherSite);
         }
-        let Some(scope) = scope else {
-            let opens = name.is_some() && state.forum_by_key(key).is_none();
-            let is_refused = opens && state.sites().policy().is_some_and(|policy| policy.sites_only);
-            return if is_refused { Err(Denial::SitesOnly) } else { Ok(None) };
-        };
+        let Some(scope) = scope else { return Ok(None) };
         let screening = Self { state, scope, site: state.sites().site(scope), now };
         match screening.settings().zip(client.foreign_origin.as_deref()) {
             Some((settings, origin)) if !origins::allows(&settings.origins, origin) => Err(Denial::Origin),

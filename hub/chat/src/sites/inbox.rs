@@ -235,6 +235,7 @@ fn write_of(held: &v1::HeldMessage, site: &v1::SiteRecord, request_id: RequestId
         session_id: held.session_id.clone(),
         session_kind: SessionKind::Named,
         address: IpAddr::V4(Ipv4Addr::UNSPECIFIED),
+        is_local: false,
         is_foreign: false,
         foreign_origin: None,
         stated_site: None,

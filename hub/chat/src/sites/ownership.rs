@@ -33,10 +33,9 @@ pub(super) fn log_in_first() -> SiteError {
     SiteError::Unauthenticated("this needs an account: log in first".to_owned())
 }
 
-fn policy(state: &HubState) -> v1::SitePolicy {
-    let upgraded =
-        || v1::SitePolicy { enabled: false, creators: CREATORS[0].to_owned(), ..Default::default() };
-    state.sites().policy().cloned().unwrap_or_else(upgraded)
+/// Returns the policy that holds for the caller. The operator is shown the one for strangers.
+fn policy(cx: &Context<'_>, state: &HubState) -> v1::SitePolicy {
+    cx.calls.policy_for(state, cx.call.visitor.as_ref().is_some_and(|visitor| visitor.is_local))
 }
 
 pub(super) fn account_of(cx: &Context<'_>, email: &str) -> Result<Account, SiteError> {
@@ -48,12 +47,12 @@ pub(super) fn account_of(cx: &Context<'_>, email: &str) -> Result<Account, SiteE
 }
 
 /// The caller's own user, if the operator lets them make a site.
-fn creator(state: &HubState, session_id: &str) -> Result<u32, SiteError> {
+fn creator(cx: &Context<'_>, state: &HubState) -> Result<u32, SiteError> {
     let account = state
-        .session(session_id)
+        .session(cx.session_id())
         .and_then(|session| state.accounts().get(&session.email))
         .ok_or_else(log_in_first)?;
-    let policy = policy(state);
+    let policy = policy(cx, state);
     if !policy.enabled || policy.creators == "operator" {
         return Err(SiteError::Forbidden("only the operator of this server makes sites: ask them for one"));
     }
@@ -84,7 +83,7 @@ pub(super) async fn create(cx: &Context<'_>, asked: v1::CreateSite) -> Reply {
         _ if !asked.owner_email.is_empty() => {
             return Err(SiteError::Forbidden("only an operator makes sites for others"));
         }
-        _ => (cx.read(|state| creator(state, cx.session_id()))?, SiteRole::Owner),
+        _ => (cx.read(|state| creator(cx, state))?, SiteRole::Owner),
     };
     let mut settings = settings?;
     // Where the twins would be too many, the typed ones stay alone.
@@ -151,7 +150,7 @@ pub(super) fn list(cx: &Context<'_>, asked: v1::ListPage) -> Reply {
         Ok(v1::SiteReply {
             sites,
             more,
-            policy: Some(policy(state)),
+            policy: Some(policy(cx, state)),
             sends_mail: cx.calls.sends_mail,
             ..Default::default()
         })
@@ -443,11 +442,16 @@ pub(super) async fn set_policy(cx: &Context<'_>, policy: v1::SitePolicy) -> Repl
     if !CREATORS.contains(&policy.creators.as_str()) {
         return Err(SiteError::Invalid(format!("creators is one of {}", CREATORS.join(", "))));
     }
-    let closes_realtime = cx.read(|state| closes_realtime(&self::policy(state), &policy, state.level()));
+    let before = cx.read(HubState::stored_policy);
     let privacy_url = checks::privacy_url(policy.privacy_url.clone()).map_err(SiteError::Invalid)?;
-    let policy = v1::SitePolicy { privacy_url, closes_realtime, ..policy };
-    cx.change(Scope::GROUP, 0, [Entry::of(Scope::GROUP, Value::Policy(policy.clone()))], Vec::new()).await?;
-    Ok(v1::SiteReply { policy: Some(policy), ..Default::default() })
+    let stored = if policy.is_default {
+        v1::SitePolicy { enabled: policy.enabled, privacy_url, ..before }
+    } else {
+        let closes_realtime = closes_realtime(&before, &policy, cx.read(HubState::level));
+        v1::SitePolicy { privacy_url, closes_realtime, ..policy }
+    };
+    cx.change(Scope::GROUP, 0, [Entry::of(Scope::GROUP, Value::Policy(stored))], Vec::new()).await?;
+    Ok(v1::SiteReply { policy: Some(cx.read(|state| self::policy(cx, state))), ..Default::default() })
 }
 
 /// Only the switch to sites-only closes Socket.IO, so a server that was sites-only under an earlier release keeps its clients.

@@ -342,7 +342,7 @@ async fn dispatch_support(cx: &Context<'_>, action: Action) -> Reply {
         Action::SubscribePush(asked) => push::subscribe(cx, asked).await,
         Action::UnsubscribePush(asked) => push::unsubscribe(cx, asked.id).await,
         Action::TestPush(asked) => push::test(cx, asked.id).await,
-        // `change_address` and `resume`.
+        // `change_address`, `resume`, `claim_forum` and `set_forum_password`.
         _ => Err(FOR_VISITORS),
     }
 }

@@ -55,7 +55,7 @@ impl Rules {
         let action = Action::SignIn(v1::SignIn { token: token.to_owned(), ..Default::default() });
         let request = v1::SiteRequest { site: site.site_id(), action: Some(action), ..Default::default() };
         let next_session_id = HEXLOWER.encode(&self.sites.0.log.new_request().0);
-        (request, SiteVisitor { session_id: next_session_id.clone(), next_session_id, from })
+        (request, SiteVisitor { session_id: next_session_id.clone(), next_session_id, from, is_local: false })
     }
 
     async fn enter(

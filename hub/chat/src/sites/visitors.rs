@@ -66,8 +66,12 @@ pub(crate) fn status_of(
     session_id: &str,
     from: IpAddr,
 ) -> (Option<Scope>, v1::ForumStatus) {
-    let visitor =
-        Some(SiteVisitor { session_id: session_id.to_owned(), next_session_id: String::new(), from });
+    let visitor = Some(SiteVisitor {
+        session_id: session_id.to_owned(),
+        next_session_id: String::new(),
+        from,
+        is_local: false,
+    });
     let call = SiteCall {
         request: v1::SiteRequest { forum: forum.to_owned(), ..Default::default() },
         visitor,

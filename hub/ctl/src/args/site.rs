@@ -199,6 +199,9 @@ pub struct SetSite {
     /// Set no common limit for visitors without history
     #[arg(long, value_name = "BOOL")]
     pub allow_floods: Option<bool>,
+    /// Let visitors write only in SITE_ID/chat, and in forums in which the team has written first
+    #[arg(long, value_name = "BOOL")]
+    pub only_team_opens_forums: Option<bool>,
     /// The privacy notice to which the chat links; '' is the hubs'
     #[arg(long, value_name = "URL")]
     pub privacy_url: Option<String>,

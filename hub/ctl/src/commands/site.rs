@@ -148,6 +148,7 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
         let before =
             self.ask_site("", "", Action::ListSites(ListPage::default())).await?.policy.unwrap_or_default();
         let mut policy = v1::SitePolicy {
+            is_default: before.is_default && creators.is_none() && sites_only.is_none(),
             enabled: enabled.unwrap_or(before.enabled),
             creators: creators.unwrap_or_else(|| before.creators.clone()),
             sites_only: sites_only.unwrap_or(before.sites_only),

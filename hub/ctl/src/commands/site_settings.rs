@@ -55,6 +55,7 @@ fn change_of(set: SetSite) -> v1::Settings {
         hold_links: set.hold_links,
         hold_words: set.hold_words.as_deref().map(words_of).map(list),
         allow_floods: set.allow_floods,
+        only_team_opens_forums: set.only_team_opens_forums,
         privacy_url: set.privacy_url,
         mail: set.mail,
         mail_delay_s: set.mail_delay,

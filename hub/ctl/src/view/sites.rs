@@ -64,7 +64,15 @@ impl View for SiteView {
                     true => {
                         ("socket.io", "closed outside sites, except on hubs with --realtime true".to_owned())
                     }
-                    false => ("socket.io", "open, except on hubs with --realtime false".to_owned()),
+                    false => {
+                        ("socket.io", "open to other machines only on hubs with --realtime true".to_owned())
+                    }
+                },
+                match policy.is_default {
+                    true => {
+                        ("chosen", "no, so local clients of a hub that is not public are exempt".to_owned())
+                    }
+                    false => ("chosen", "yes".to_owned()),
                 },
             ],
             Self::Site { site, all_settings } => site_lines(site, all_settings.as_deref()),
@@ -118,6 +126,10 @@ fn further_lines(settings: &v1::Settings) -> Vec<(&'static str, String)> {
         ("logo", if settings.logo().is_empty() { "" } else { "an image" }.to_owned()),
         ("time-zone", settings.time_zone().to_owned()),
         ("hours", hours.unwrap_or_default()),
+        (
+            "new-forums",
+            if settings.only_team_opens_forums() { "only the team" } else { "visitors too" }.to_owned(),
+        ),
         ("saved-replies", shortcuts.join(" ")),
     ]
 }

@@ -115,9 +115,10 @@ impl Api<'_> {
         if self.awaits_restore {
             return Err(status::unserved(&readiness::RESTORING));
         }
-        let Head { base_url, pays, from, .. } = shim::head(parts, self.rules).map_err(problem::of_head)?;
+        let Head { base_url, pays, from, is_local, .. } =
+            shim::head(parts, self.rules).map_err(problem::of_head)?;
         let (operation, metadata, way) =
-            (found.operation, metadata(&parts.headers)?, Way { base_url, pays, from });
+            (found.operation, metadata(&parts.headers)?, Way { base_url, pays, from, is_local });
         let body = match unread.take_if(|_| operation.has_json_body()) {
             Some(body) => self
                 .bodies

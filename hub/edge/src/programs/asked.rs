@@ -50,6 +50,8 @@ pub struct Way {
     pub pays: bool,
     /// The program's address.
     pub from: IpAddr,
+    /// Whether the program is on the machine of a hub that is not public, or is the operator's.
+    pub is_local: bool,
 }
 
 /// Who calls.
@@ -83,10 +85,11 @@ pub fn accept_forum_key(mut request: Request<()>) -> Result<Request<()>, Status>
 impl Caller {
     /// Whoever makes this call. A token is not checked yet.
     pub fn of<T>(request: &Request<T>) -> Result<Self, Status> {
+        // Only calls to the operators' port come without a way.
         let unknown = || {
             let from = request.extensions().get::<CameFrom>();
             let from = from.map_or(IpAddr::V4(Ipv4Addr::UNSPECIFIED), |CameFrom(from)| from.ip());
-            Way { base_url: String::new(), pays: false, from }
+            Way { base_url: String::new(), pays: false, from, is_local: true }
         };
         let way = request.extensions().get::<Way>().cloned().unwrap_or_else(unknown);
         let value = |name| request.metadata().get(name).map(|value| value.as_bytes());
@@ -117,6 +120,7 @@ impl Caller {
             bot_key,
             key: self.key,
             from: self.way.from,
+            is_local: self.way.is_local,
             base_url: self.way.base_url.clone(),
         }
     }
@@ -152,12 +156,13 @@ impl Caller {
 
     /// Describes it as the sender of a write in this session.
     pub fn as_writer(&self, session: &Session) -> write::Client {
-        let Way { base_url, pays, from } = self.way.clone();
+        let Way { base_url, pays, from, is_local } = self.way.clone();
         let headers: HeaderMap = self.origin.iter().map(|origin| (ORIGIN, origin.clone())).collect();
         write::Client {
             session_id: self.key_of(session),
             session_kind: session.kind(),
             address: from,
+            is_local,
             is_foreign: !session.given && !sender::is_own_page(&headers, &base_url),
             foreign_origin: sender::foreign_origin(&headers, &base_url),
             stated_site: self.site.clone(),

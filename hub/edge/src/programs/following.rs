@@ -55,6 +55,7 @@ impl ForumRpc {
             session_id: caller.session_key(),
             next_session_id: String::new(),
             from: caller.client().from,
+            is_local: caller.client().is_local,
         };
         let request = v1::SiteRequest { site: site.clone(), ..Default::default() };
         let call = SiteCall { request, visitor: Some(visitor), base_url: String::new() };

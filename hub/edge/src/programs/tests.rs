@@ -269,7 +269,8 @@ async fn answered(method: &str, message: &[u8]) -> (HeaderMap, AnswerBody) {
         .unwrap();
     assert!(web::is_call(&request) && !door::is_call(&request));
     let (parts, ()) = request.into_parts();
-    let way = Way { base_url: String::new(), pays: false, from: IpAddr::V4(Ipv4Addr::LOCALHOST) };
+    let way =
+        Way { base_url: String::new(), pays: false, from: IpAddr::V4(Ipv4Addr::LOCALHOST), is_local: true };
     let length = u8::try_from(message.len()).unwrap();
     let sent = [&[0, 0, 0, 0, length][..], message].concat();
     let answer = door::answer(service().0.server(), parts, way, sent.into()).await;

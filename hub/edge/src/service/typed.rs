@@ -36,7 +36,7 @@ impl Edge {
         let is_grpc = programs::is_call(&request);
         let (parts, body) = request.into_parts();
         let way = match shim::head(&parts, &self.rules) {
-            Ok(Head { base_url, pays, from, .. }) => Way { base_url, pays, from },
+            Ok(Head { base_url, pays, from, is_local, .. }) => Way { base_url, pays, from, is_local },
             Err(refusal) => return programs::malformed(refusal),
         };
         let form = match self.bodies.read(body, way.from, false).await {

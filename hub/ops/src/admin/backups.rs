@@ -2,7 +2,7 @@
 
 use loop_proto::sites::Scope;
 use loop_proto::v1::{self, backup_step::Step};
-use loop_raft_store::machine::{Account, Forum, Hosting, HubState, level, sessions::PORTIONS};
+use loop_raft_store::machine::{Account, Claim, Forum, Hosting, HubState, level, sessions::PORTIONS};
 use tokio::task::yield_now;
 use tonic::Status;
 
@@ -75,7 +75,8 @@ pub(super) fn details(cx: &AdminContext, page: v1::ListDetailsRequest) -> v1::Li
 fn forum_details(state: &HubState, forum: &Forum) -> Option<v1::ForumDetails> {
     let details = v1::ForumDetails {
         key: Default::default(),
-        guest_owner: forum.access.owner.filter(|user| state.accounts().of_user(*user).is_none()).unwrap_or(0),
+        guest_owner: 0,
+        is_claimed: forum.access.claim == Claim::Made,
         is_assisted: forum.access.is_assisted,
         replicas_wanted: forum.replicas_wanted.unwrap_or(0),
         is_closed: !state.is_open_to_all(forum),

@@ -14,7 +14,7 @@ use super::{
     open_choice, sites,
 };
 
-/// A new server is open until its choice is made, so that is tried often.
+/// A new server waits for its choice before it says that it is ready, so that is tried often.
 const TRY_EVERY: Duration = Duration::from_millis(20);
 /// Only a restore can undo the choice.
 const CHECK_EVERY: Duration = Duration::from_secs(1);
@@ -47,13 +47,12 @@ async fn set_policy(cx: &AdminContext, policy: v1::SitePolicy) -> Result<(), Sta
 }
 
 /// Makes the choice of `--serve` whenever the server has none. It runs until the future is dropped.
-#[doc(hidden)]
 pub async fn choose_at_start(cx: AdminContext, is_open: bool) {
     let wanted = if is_open { Hosting::Anybody } else { Hosting::OwnSites };
     let mut has_warned = false;
     let mut failures = Seldom::default();
     loop {
-        let hosting = cx.log.read(HubState::hosting);
+        let hosting = cx.log.read(HubState::chosen_hosting);
         if hosting == Hosting::Unchosen && cx.log.awaits_first_level() {
             sleep(TRY_EVERY).await;
             continue;
@@ -61,7 +60,7 @@ pub async fn choose_at_start(cx: AdminContext, is_open: bool) {
         // This hub may not have applied an earlier choice yet.
         if hosting == Hosting::Unchosen
             && fresh(&cx).await.is_ok()
-            && cx.log.read(HubState::hosting) == hosting
+            && cx.log.read(HubState::chosen_hosting) == hosting
         {
             if let Err(error) = choose(&cx, is_open).await
                 && failures.is_due(error.message())

@@ -14,16 +14,16 @@ pub(super) async fn record(cx: &AdminContext) -> Result<(), Status> {
     propose(cx, cx.log.new_request(), Command::OpenByChoice(true), Asked::Bounds, None).await.map(drop)
 }
 
-/// Records the choice if `policy` is about to lift the last restriction.
+/// Records the choice if the operator is about to set a policy without restrictions.
 ///
-/// This must come before the policy is set, because `--serve` would close an open server that has no record.
+/// This must come before the policy is set, because a server without the record is closed.
 pub(super) async fn record_before(cx: &AdminContext, policy: &v1::SitePolicy) -> Result<(), Status> {
-    if Hosting::is_restricted_by(policy) {
+    if policy.is_default || Hosting::is_restricted_by(policy) {
         return Ok(());
     }
     fresh(cx).await?;
     let (hosting, level) = cx.log.read(|state| (state.hosting(), state.level()));
-    if matches!(hosting, Hosting::OwnSites | Hosting::Mixed) && level >= level::MOVES {
+    if hosting != Hosting::Anybody && level >= level::MOVES {
         record(cx).await?;
     }
     Ok(())

@@ -17,6 +17,7 @@ import { forgetPerson, store } from './storage.js';
  * @property {string} name
  * @property {string} domain
  * @property {boolean} owner
+ * @property {boolean} may_claim
  * @property {boolean} protected
  * @property {boolean} granted
  * @property {boolean} subscribed
@@ -180,6 +181,10 @@ export const account = {
    */
   async confirm(fields) {
     const answer = await post('confirm.php', [['email_modified', 'false'], ['lang', page.language], ...fields, ...identity()]);
+    // The hub has refused to change the forum, and has no more to say.
+    if (answer.status === 403 && !answer.sentence) {
+      return { code: 'FAILURE', error: '' };
+    }
     return typeof answer.value === 'string' ? { code: answer.value.split(',')[0], error: '' } : { code: '', error: refusalOf(answer) };
   },
 

@@ -20,7 +20,7 @@ import { keepStored, store, uniqueNumber } from './storage.js';
 const TIMEOUT_MS = 20_000;
 const COOKIE_SECONDS = 3 * 365 * 86_400;
 /** The reasons for which the page has texts. */
-const DENIALS = ['CLOSED', 'BANNED', 'MUTED', 'ACCOUNTS_ONLY', 'BLOCKED', 'NAME', 'NEEDS_APPROVAL', 'INBOX_FULL', 'HIDDEN'];
+const DENIALS = ['CLOSED', 'BANNED', 'MUTED', 'ACCOUNTS_ONLY', 'BLOCKED', 'NAME', 'NEEDS_APPROVAL', 'INBOX_FULL', 'NEW_FORUM', 'HIDDEN'];
 const API = 'api/v1/';
 const SESSION = /^[A-Za-z0-9,-]{1,32}$/;
 

@@ -73,6 +73,13 @@ export const field = (name) => /** @type {HTMLInputElement} */ (form.elements.na
 if (page.options.get('canonical')) {
   field('clientremoteurl').value = `${page.options.get('canonical')}#canonical`;
 }
+// The hub lets no visitor claim a forum that was begun inside another page, even if that page has not said which one it is.
+if (page.isFramed) {
+  field('clientremoteurl').value ||= 'about:blank';
+}
+
+/** Returns whether the chat is shown by another website than this server. */
+export const isOnWebsite = () => !`${field('clientremoteurl').value || window.location.href}/`.startsWith(`${window.location.origin}/`);
 
 /**
  * The form's fields, some with other values.

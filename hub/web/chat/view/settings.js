@@ -4,7 +4,7 @@
 
 import { account } from '../state/account.js';
 import { identity, post, refusalOf } from '../state/api.js';
-import { form, page, text } from '../state/page.js';
+import { form, isOnWebsite, page, text } from '../state/page.js';
 import { site } from '../state/site.js';
 import { forumStore } from '../state/storage.js';
 import { unread } from '../state/unread.js';
@@ -77,9 +77,11 @@ function show() {
   yourName.placeholder = nameOf(account.name ? { shown: 'Anon 0', user: account.user } : account.self());
   follow(yourName, account.name);
   const maySubscribe = Boolean(standing?.subscribed || standing?.may_subscribe || standing?.must_confirm);
+  const mayClaim = Boolean(standing?.may_claim) && !isOnWebsite();
   const visible = {
     'read-only': !account.mayWrite(), 'account': standing, 'login-form': !standing?.email, 'logged-in': standing?.email, 'subscribers': maySubscribe && !site.status.site,
-    'subscribe': maySubscribe, 'name-form': !site.status.signed_in, 'forum-form': standing?.owner, 'remove-password': standing?.protected && !site.status.members_only, 'assist-wish': standing?.may_assist,
+    'subscribe': maySubscribe, 'name-form': !site.status.signed_in, 'forum-form': standing?.owner || mayClaim, 'claim-hint': mayClaim,
+    'remove-password': standing?.protected && !site.status.members_only, 'assist-wish': standing?.may_assist,
   };
   Object.entries(visible).forEach(([id, isVisible]) => { byId(id).hidden = !isVisible; });
   form.hidden = !account.mayWrite();
@@ -164,6 +166,7 @@ async function saveForum() {
   // An empty field says nothing, so `@` stands for no domain.
   const values = { setforumtitle: typedTitle, subscriberlimit: domain.value.trim() || '@' };
   const error = await account.change(/** @type {import('../state/api.js').Fields} */ ([
+    ['claimforum', 'on'],
     ['setforumpassword', readers.value],
     ...Object.entries(values).filter(([id]) => inputById(id).value !== inputById(id).defaultValue),
     ...boxes.filter((box) => box.checked !== box.defaultChecked).map((box) => [box.name, box.checked ? 'on' : 'off']),

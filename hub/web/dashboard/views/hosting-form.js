@@ -6,7 +6,7 @@ import { onSubmit, setSentence } from '../widgets.js';
 
 /** @type {Record<string, string>} */
 const IN_FORCE = {
-  unchosen: 'Until you choose, anybody can use this server.',
+  unchosen: 'Until you choose, this server hosts only your own sites for people on other machines.',
   'own-sites': 'This server hosts only your own sites.',
   anybody: 'Anybody can use this server.',
   mixed: 'Only some restrictions are set, which `hubctl site policy` shows. A choice here replaces them.',

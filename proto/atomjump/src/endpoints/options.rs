@@ -49,6 +49,22 @@ pub struct Options {
     pub assisted: Option<bool>,
     /// Whether only its owner and subscribers are to write in the forum. AtomJump has that only in its database.
     pub read_only: Option<bool>,
+    /// The sender wants to become the forum's owner, even if they change nothing else. Not AtomJump's.
+    pub claims: bool,
+}
+
+impl Options {
+    /// Returns whether the form asks for something that only the forum's owner can do.
+    ///
+    /// The list of subscribers does not count, because AtomJump's form sends it for everybody.
+    pub const fn needs_owner(&self) -> bool {
+        self.claims
+            || self.new_forum_password.is_some()
+            || self.title.is_some()
+            || self.subscribers_limit.is_some()
+            || self.assisted.is_some()
+            || self.read_only.is_some()
+    }
 }
 
 /// What its owner wants of a forum's password.
@@ -110,6 +126,7 @@ impl Asked {
             subscribers: Some(users(&text("users"))).filter(|users| !users.is_empty()),
             assisted: wish("setforumassist"),
             read_only: wish("setforumreadonly"),
+            claims: wish("claimforum") == Some(true),
         }))
     }
 }
@@ -173,11 +190,18 @@ pub enum Outcome {
         /// The page is to be loaded anew: it asks for the password.
         reload: bool,
     },
-    /// Not subscribed.
+    /// The visitor was not subscribed, or may not change the forum.
     Failure,
 }
 
 impl Outcome {
+    /// Returns the answer to a form. A change of the forum that was not made gets status 403, so that no program overlooks it.
+    pub fn answer_to(self, options: &Options) -> Answer {
+        let is_done = matches!(self, Self::LoggedIn { .. } | Self::NewUser(_));
+        let answer = self.answer();
+        if options.needs_owner() && !is_done { Answer { status: 403, ..answer } } else { answer }
+    }
+
     /// The answer, in the words that AtomJump's script knows.
     pub fn answer(self) -> Answer {
         let word = match self {
@@ -235,6 +259,8 @@ pub struct Standing {
     pub name: String,
     /// Whether one may change the forum's settings.
     pub is_owner: bool,
+    /// Whether one would become its owner by changing them.
+    pub may_claim: bool,
     /// Whether the forum has a password.
     pub is_protected: bool,
     /// Whether one may read it.
@@ -266,7 +292,7 @@ impl Standing {
         json::plain_string(&mut out, &self.name);
         let rest = format!(
             ",\"owner\":{},\"protected\":{},\"granted\":{},\"subscribed\":{},\"may_subscribe\":{},\
-             \"must_confirm\":{},\"assisted\":{},\"may_assist\":{},\"read_only\":{},\"domain\":",
+             \"must_confirm\":{},\"assisted\":{},\"may_assist\":{},\"read_only\":{},\"may_claim\":{},\"domain\":",
             self.is_owner,
             self.is_protected,
             self.may_read,
@@ -275,7 +301,8 @@ impl Standing {
             self.must_confirm,
             self.is_assisted,
             self.may_assist,
-            self.is_read_only
+            self.is_read_only,
+            self.may_claim
         );
         out.extend_from_slice(rest.as_bytes());
         json::plain_string(&mut out, &self.subscribers_limit);

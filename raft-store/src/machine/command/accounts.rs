@@ -92,6 +92,8 @@ pub struct ChangeForum {
     pub forum: ForumId,
     /// Whose it is; 0: nobody's.
     pub owner: Option<u32>,
+    /// Who claims it.
+    pub claimant: Option<u32>,
     /// What its password is compared with; empty: everybody may read.
     pub password: Option<String>,
     /// What it is called.
@@ -194,6 +196,7 @@ impl TryFrom<v1::ChangeForum> for ChangeForum {
         Ok(Self {
             forum: forum(wire.forum_id)?,
             owner: wire.owner,
+            claimant: Some(wire.claimant).filter(|user| *user != 0),
             password: wire.password,
             title: wire.title,
             subscribers_limit: wire.subscribers_limit,

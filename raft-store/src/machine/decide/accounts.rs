@@ -12,6 +12,7 @@ use loop_proto::{
 use super::{
     super::{
         accounts::Account,
+        claims::Claim,
         command::{
             ChangeAddress, ChangeForum, GrantForum, LogIn, OpenAccount, SetPassword, Subscribe, Subscriber,
         },
@@ -86,11 +87,8 @@ pub(super) fn log_in(state: &HubState, command: LogIn) -> Decided {
         account.language = language;
     }
     let user = account.user;
-    // Who has opened a forum, and has an account already, logs in to it there.
-    let is_opener =
-        |forum: &&Forum| begun.record.email.is_empty() && forum.access.owner == Some(begun.record.user_id);
-    let opened = forum.and_then(|forum| state.forum(forum)).filter(is_opener);
-    let owned = opened.map(|forum| Change::ForumOwned { forum: forum.id, owner: user });
+    let guest = begun.record.email.is_empty().then_some(begun.record.user_id);
+    let owned = forum.zip(guest).and_then(|(forum, guest)| hand_to_account(state.forum(forum)?, guest, user));
     begun = begun.goes_on_as(next);
     let version = state.newest() + begun.records();
     let round = (user, email.as_str(), account.passwords);
@@ -103,6 +101,16 @@ pub(super) fn log_in(state: &HubState, command: LogIn) -> Decided {
     changes.extend(owned);
     changes.extend((known != Some(&account)).then_some(Change::AccountStored(account)));
     Ok(Decision { answer: session_user(user), changes })
+}
+
+/// A guest who logs in to an existing account in a forum takes along their chance to claim it.
+fn hand_to_account(forum: &Forum, guest: u32, user: u32) -> Option<Change> {
+    if forum.access.claim == Claim::OpenTo(guest) {
+        let access = Access { claim: Claim::OpenTo(user), ..forum.access.clone() };
+        return Some(Change::AccessSet { forum: forum.id, access });
+    }
+    // Guests own forums only in the logs of the levels before `SAFE_DEFAULTS`.
+    (forum.access.owner == Some(guest)).then_some(Change::ForumOwned { forum: forum.id, owner: user })
 }
 
 /// What somebody is called who logs in: as they say now, else as wherever the account was used, else as in this session before.
@@ -219,6 +227,14 @@ pub(super) fn change_forum(state: &HubState, command: ChangeForum) -> Decided {
             return Err(rejection(RejectionCode::Malformed, owner.into(), state.next_user));
         }
         access.owner = (owner != 0).then_some(owner);
+        access.claim = Claim::Closed;
+    }
+    if let Some(claimant) = command.claimant.filter(|claimant| access.owner != Some(*claimant)) {
+        if !state.may_claim(claimant, forum.id) {
+            return Err(wrong_password());
+        }
+        access.owner = Some(claimant);
+        access.claim = Claim::Made;
     }
     let row = v1::ForumChanged {
         id: forum.id.get(),

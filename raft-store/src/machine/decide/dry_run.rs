@@ -101,6 +101,7 @@ impl HubState {
             decays_at_s: None,
             site: site.map(|site| (site, name)),
             confinement: v1::ConfinementRecord::default(),
+            is_claimable: false,
         };
         open_forum(self, &command)
             .map(drop)

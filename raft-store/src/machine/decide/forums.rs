@@ -11,6 +11,7 @@ use loop_proto::{
 
 use super::{
     super::{
+        claims::Claim,
         command::OpenForum,
         evolve::Change,
         forum::Forum,
@@ -57,6 +58,7 @@ pub(super) fn open_forum(state: &HubState, command: &OpenForum) -> Decided {
     let occupancy = Occupancy::of_new_forum(state.elapsed_time());
     let mut forum = Forum::new(id, command.key, &assignment, state.now, occupancy);
     forum.access.is_writable = state.level >= level::REFUSALS;
+    forum.access.claim = if command.is_claimable { Claim::Open } else { Claim::Closed };
     forum.occupancy.subscribers = (state.level >= level::SUBSCRIBERS).then(Default::default);
     let row = new_rows::new_forum(id, command.key, &command.title, command.decays_at_s, state.now);
     // Whoever reads the stream learns first who holds the forum.

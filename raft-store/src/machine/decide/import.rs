@@ -76,6 +76,7 @@ pub(super) fn store_rows(state: &HubState, command: StoreRows) -> Decided {
     // Who has begun to write there meanwhile decides nothing about what others have written.
     let access = |forum: &Forum| Access {
         owner: forum.access.owner.filter(|_| stored.is_empty()),
+        claim: if stored.is_empty() { forum.access.claim } else { forum.access.claim.after_write(None) },
         is_writable: forum.access.is_writable && !is_restricted,
         ..forum.access.clone()
     };

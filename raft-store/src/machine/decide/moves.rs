@@ -12,9 +12,11 @@ use loop_proto::{
 use super::{
     super::{
         accounts::Account,
+        claims::Claim,
         evolve::Change,
         forum::Access,
         image_counts::if_shown,
+        level,
         mail::LANGUAGE_BYTES_MAX,
         state::HubState,
         uploads::{Upload, UploadLimit, UploadStep},
@@ -53,9 +55,11 @@ fn forum_changes(state: &HubState, saved: &v1::ForumDetails) -> Vec<Change> {
     let id = ForumKey::from_bytes(&saved.key).and_then(|key| state.forum_by_key(key));
     let Some(forum) = id.and_then(|id| state.forum(id)) else { return Vec::new() };
 
-    let owner = Some(saved.guest_owner).filter(|user| (1..state.next_user).contains(&u64::from(*user)));
+    let is_user = |user: &u32| (1..state.next_user).contains(&u64::from(*user));
+    let owner = Some(saved.guest_owner).filter(|user| state.level < level::SAFE_DEFAULTS && is_user(user));
     let access = Access {
         owner: forum.access.owner.or(owner),
+        claim: if saved.is_claimed { Claim::Made } else { forum.access.claim },
         is_assisted: forum.access.is_assisted || saved.is_assisted,
         ..forum.access.clone()
     };

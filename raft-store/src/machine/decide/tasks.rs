@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use loop_proto::{
     breakage::{self, Breakage},
-    ids::{ForumId, MessageId, RequestId, TaskId},
+    ids::{ForumId, ForumKey, MessageId, RequestId, TaskId},
     sites::FRONT_PAGE_FORUM,
     v1::{self, RejectionCode, outcome::Kind},
 };
@@ -13,7 +13,7 @@ use super::{
     super::{
         command::AppendTask,
         evolve::Change,
-        forum::Forum,
+        forum::{Access, Forum},
         level,
         record::{Record, RecordBody, TaskBody},
         sessions::{self, SessionKey},
@@ -115,17 +115,7 @@ impl<'a> NewTask<'a> {
         if bytes > state.bounds.open_tasks_bytes_max {
             return Err(full(state.bounds.open_tasks_bytes_max));
         }
-        // Whoever opens a forum decides about it once they have an account; not about one that came with what others have written.
-        let is_new = forum.tasks_appended == 0
-            && forum.occupancy.finished_ever == 0
-            && state.sites.of_forum(forum.key).is_none()
-            && !(state.level >= level::UNOWNED_FRONT_PAGE
-                && forum.key == loop_proto::ids::ForumKey::of_name(FRONT_PAGE_FORUM.as_bytes()));
-        let may_own =
-            |session: &&BegunSession| state.level >= level::FIRST_AUTHORS || !session.record.email.is_empty();
-        let owner = session.as_ref().filter(|_| is_new).filter(may_own);
-        let owned =
-            owner.map(|session| Change::ForumOwned { forum: forum.id, owner: session.record.user_id });
+        let owned = change_of_access(state, forum, session.as_ref().map(|session| &*session.record));
         let stored = session.as_ref().map(|session| (session.id, Arc::clone(&session.record)));
         let mut changes = session.map_or(Vec::new(), |session| session.changes(state));
         changes.extend(owned);
@@ -139,6 +129,29 @@ impl<'a> NewTask<'a> {
         let message_id = self.message_id.map(MessageId::get);
         v1::TaskAppended { task_id: self.id.get(), message_id, duplicate: false, receipt: None }
     }
+}
+
+/// Returns what a write changes about who owns its forum, or who can claim it. A robot has no session.
+fn change_of_access(state: &HubState, forum: &Forum, writer: Option<&v1::SessionRecord>) -> Option<Change> {
+    if state.level < level::SAFE_DEFAULTS {
+        let owner = writer.filter(|writer| is_first_author(state, forum, writer))?.user_id;
+        return Some(Change::ForumOwned { forum: forum.id, owner });
+    }
+    let claim = forum.access.claim.after_write(writer.map(|writer| writer.user_id));
+    let changed = || Change::AccessSet { forum: forum.id, access: Access { claim, ..forum.access.clone() } };
+    (claim != forum.access.claim).then(changed)
+}
+
+/// Returns whether a writer gets the forum, as the logs of the levels before [`level::SAFE_DEFAULTS`] have it.
+fn is_first_author(state: &HubState, forum: &Forum, writer: &v1::SessionRecord) -> bool {
+    let is_new = forum.tasks_appended == 0
+        && forum.occupancy.finished_ever == 0
+        && state.sites.of_forum(forum.key).is_none();
+    let is_front_page = || {
+        state.level >= level::UNOWNED_FRONT_PAGE
+            && forum.key == ForumKey::of_name(FRONT_PAGE_FORUM.as_bytes())
+    };
+    is_new && !is_front_page() && (state.level >= level::FIRST_AUTHORS || !writer.email.is_empty())
 }
 
 pub(super) fn check_task_bounds(

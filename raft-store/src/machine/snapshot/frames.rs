@@ -166,6 +166,7 @@ pub(super) fn head_but_for_tasks(state: &HubState) -> Head {
         final_backup_ms: state.reminders.final_backup_ms,
         plugins_change_texts: state.plugins_change_texts,
         is_open_by_choice: state.is_open_by_choice,
+        is_open_since_upgrade: state.is_open_since_upgrade,
         invitations_open: counts.invitations_open as u64,
         invitations_ended: counts.invitations_ended as u64,
         skew_ms: state.skew_ms,
@@ -313,6 +314,7 @@ fn attendance_frame(attendance: &Attendance) -> AttendanceFrame {
 }
 
 pub(super) fn forum_frame(forum: &Forum) -> ForumFrame {
+    let (claim, claimant) = forum.access.claim.to_wire();
     ForumFrame {
         key: Bytes::copy_from_slice(&forum.key.0),
         epoch: forum.epoch.0,
@@ -330,6 +332,8 @@ pub(super) fn forum_frame(forum: &Forum) -> ForumFrame {
         waits_since: forum.waits_since.map(TaskId::get),
         newest_facts: Some(forum.newest_facts),
         owner: forum.access.owner.unwrap_or(0),
+        claim,
+        claimant,
         password: forum.access.password.as_deref().unwrap_or_default().to_owned(),
         passwords: forum.access.passwords,
         group_user: forum.access.group_user.unwrap_or(0),

@@ -7,6 +7,7 @@ use super::{
         accounts::Account,
         aside::Kept,
         attendance::Attendance,
+        claims::Claim,
         content::ContentFile,
         edits,
         fingerprints::{Fingerprint, Known},
@@ -80,6 +81,7 @@ pub(super) fn state(frames: &mut Reader<'_>, known: u32) -> Read<HubState> {
     state.reminders.final_backup_ms = head.final_backup_ms;
     state.plugins_change_texts = head.plugins_change_texts;
     state.is_open_by_choice = head.is_open_by_choice;
+    state.is_open_since_upgrade = head.is_open_since_upgrade;
     if !head.message_key.is_empty() {
         let read = |key: &[u8]| MessageKey::from_bytes(key).ok_or(bad("the key of messages"));
         let former: Result<Vec<_>, _> = head.former_message_keys.iter().map(|key| read(key)).collect();
@@ -335,6 +337,7 @@ fn read_gap(frame: &GapFrame) -> Read<Gap> {
 fn read_access(frame: ForumFrame) -> Access {
     Access {
         owner: (frame.owner != 0).then_some(frame.owner),
+        claim: Claim::from_wire(frame.claim, frame.claimant),
         password: (!frame.password.is_empty()).then(|| frame.password.into()),
         passwords: frame.passwords,
         group_user: (frame.group_user != 0).then_some(frame.group_user),

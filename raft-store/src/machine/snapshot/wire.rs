@@ -121,6 +121,8 @@ pub(super) struct Head {
     pub secrets: Option<v1::Secrets>,
     #[prost(uint64, tag = "51")]
     pub site_extras: u64,
+    #[prost(bool, tag = "60")]
+    pub is_open_since_upgrade: bool,
 }
 
 /// Some tombstones, entries of the index of authors, or hashes of edited texts: two numbers of each.
@@ -407,6 +409,10 @@ pub(super) struct ForumFrame {
     pub encrypted: u32,
     #[prost(message, optional, tag = "30")]
     pub subscribers: Option<v1::ForumSubscribers>,
+    #[prost(uint32, tag = "31")]
+    pub claim: u32,
+    #[prost(uint32, tag = "32")]
+    pub claimant: u32,
 }
 
 #[derive(Clone, PartialEq, Message)]

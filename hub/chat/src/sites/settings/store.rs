@@ -31,7 +31,11 @@ pub(in super::super) async fn edit(
         }
 
         let extras = (after.extras != before.extras).then_some(after.extras);
-        if extras.is_some() && cx.read(HubState::level) < level::SITE_EXTRAS {
+        let level_of = |extras: &v1::SiteExtras| match extras.only_team_opens_forums {
+            true => level::SAFE_DEFAULTS,
+            false => level::SITE_EXTRAS,
+        };
+        if extras.as_ref().is_some_and(|extras| cx.read(HubState::level) < level_of(extras)) {
             return Err(CallError::Upgrading.into());
         }
         let version = std::mem::replace(&mut site.version, cx.new_version());

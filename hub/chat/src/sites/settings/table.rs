@@ -83,6 +83,7 @@ settings! {
     time_zone     in extras  by Owner:     hours::check_zone,
     hours         in extras  by Owner:     hours::check,
     saved_replies in extras  by Moderator: checks::saved_replies,
+    only_team_opens_forums in extras by Owner: Ok,
 }
 
 impl Stored {
@@ -97,6 +98,11 @@ impl Stored {
         let has_hours = !self.extras.hours.is_empty();
         if has_hours && !self.is_desk {
             return Err(SiteError::Invalid("only a support desk has opening hours".to_owned()));
+        }
+        if self.is_desk && self.extras.only_team_opens_forums {
+            return Err(SiteError::Invalid(
+                "at a support desk, each visitor opens their own forum".to_owned(),
+            ));
         }
         if has_hours && self.extras.time_zone.is_empty() {
             return Err(SiteError::Invalid(

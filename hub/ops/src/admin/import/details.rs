@@ -29,8 +29,9 @@ impl Import<'_> {
                 (is_first || is_reopened) && !self.state.refused.contains(&forum.key)
             });
         });
+        // Older backups name the guests who wrote first, and that grants nothing.
         for forum in &mut details.forums {
-            forum.guest_owner = user_here(forum.guest_owner).unwrap_or(0);
+            forum.guest_owner = 0;
         }
         for account in &mut details.accounts {
             account.user_id = user_here(account.user_id).unwrap_or(0);
