@@ -25,7 +25,7 @@ use loop_net::{
 };
 use loop_proto::{
     credentials::with_join_token,
-    hub_folder::{ADMIN_TOKEN_FILE, GROUP_FILE, LOG_FOLDER},
+    hub_folder::{ADMIN_TOKEN_FILE, GROUP_FILE, LOG_FOLDER, NO_GROUP_FILE},
     v1::{self, enrolment_service_client::EnrolmentServiceClient},
 };
 use loop_raft_store::log_store::REPLACE;
@@ -152,8 +152,10 @@ fn read(given: &AllOptions) -> anyhow::Result<Stored> {
     let damaged =
         |how: &str| Stored::Damaged(format!("{}, which holds the group's secrets, {how}", path.display()));
     if !path.exists() {
-        // Only a hub with this file writes the token. New secrets would lock out its peers and the other hubs.
-        let had_it = dir.join(ADMIN_TOKEN_FILE).exists() && dir.join(LOG_FOLDER).exists();
+        // A hub that writes its token had this file, unless it says otherwise. New secrets would lock out its peers and the other hubs.
+        let had_it = dir.join(ADMIN_TOKEN_FILE).exists()
+            && dir.join(LOG_FOLDER).exists()
+            && !dir.join(NO_GROUP_FILE).exists();
         return Ok(if had_it && given.group_secret.is_none() { damaged("is missing") } else { Stored::None });
     }
     File::open(&path).with_context(|| format!("cannot read {}", path.display()))?;

@@ -297,13 +297,9 @@ impl Parts {
         let mut servers = Vec::from_iter(self.start_anchor(for_peers.clone()));
         for_peers = self.enrolment().mount(for_peers);
         // Release e4db57e serves operators on this port. Without --hub-listen, it is also where hubs pass on their questions.
-        let operators_guard = guard.clone().or_else(|| ports.hubs.is_none().then(|| self.guard.clone()));
-        if let Some(guard) = operators_guard {
-            for_peers = admin::mount(for_peers, AdminContext { guard, ..self.admin() });
-        }
-        if let Some(guard) = guard.clone() {
-            for_peers = mount_for_operators(for_peers, None, Arc::new(move |call| Ok(guard.check(call)?)));
-        }
+        for_peers = admin::mount(for_peers, AdminContext { guard: guard.clone(), ..self.admin() });
+        let checker = guard.clone();
+        for_peers = mount_for_operators(for_peers, None, Arc::new(move |call| Ok(checker.check(call)?)));
         let (for_peers, streams, places) = match ports.hubs {
             Some(acceptor) => {
                 let routes = self.for_hubs(admin::mount(Services::default(), self.admin()));
@@ -362,11 +358,11 @@ impl Parts {
         Enrolment { log: self.log.clone(), hub_addr, shared_options }
     }
 
-    /// Checks the admin token on ports that strangers reach; `None`: the hub has none. It counts wrong tokens by itself, so that
+    /// Checks the admin token on ports that strangers reach. It counts wrong tokens by itself, so that
     /// strangers behind a local proxy cannot lock operators out of their own port.
-    fn public_guard(&self) -> Option<Guard> {
-        let token = self.config.admin_token.as_ref()?;
-        Some(Guard::new(Some(token), self.config.trusted_proxies.clone()).sharing_login_links(&self.guard))
+    fn public_guard(&self) -> Guard {
+        Guard::new(&self.config.admin_token, self.config.trusted_proxies.clone())
+            .sharing_login_links(&self.guard)
     }
 
     fn port(&self, acceptor: Box<dyn Acceptor>, connections_max: usize) -> Port {

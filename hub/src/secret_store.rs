@@ -7,7 +7,6 @@ use loop_hub::config::{AllOptions, HubConfig};
 use loop_hub_consensus::rotation::{OwnSecrets, SecretStore, SharedSecrets};
 use loop_net::{
     private_file,
-    secret::Secret,
     tls::{Authority, GroupKey},
 };
 use loop_proto::hub_folder::{ADMIN_TOKEN_FILE, GROUP_FILE};
@@ -37,9 +36,7 @@ pub fn open(config: &HubConfig, given: &AllOptions, key: GroupKey, restart: Canc
         Vec::from_iter(read(AWAITED_FILE).unwrap_or_default().split_whitespace().flat_map(str::parse));
     let former = config.group_secret_old.as_ref().filter(|_| !awaited_hubs.is_empty());
 
-    let token_hash =
-        config.admin_token.as_ref().map(|token| HEXLOWER.encode(&token.derive(b"the last admin token")));
-    let token_hash = token_hash.unwrap_or_default();
+    let token_hash = HEXLOWER.encode(&config.admin_token.derive(b"the last admin token"));
     let last_hash = read(TOKEN_HASH_FILE);
     // A hub of release 0.4.0 leaves no hash, but may have left a copy of its token.
     let differs_from_copy = read(ADMIN_TOKEN_FILE)
@@ -74,7 +71,7 @@ pub fn open(config: &HubConfig, given: &AllOptions, key: GroupKey, restart: Canc
 }
 
 fn warn_of_edited_token(config: &HubConfig, in_file: Option<String>, has_run: bool) {
-    let token = config.admin_token.as_ref().map_or("", Secret::expose);
+    let token = config.admin_token.expose();
     if config.is_self_contained && in_file.map_or(has_run, |text| text.trim() != token) {
         tracing::warn!(
             "the file `{ADMIN_TOKEN_FILE}` was changed or deleted, but it is only a copy for hubctl, so the former token still works \
@@ -89,8 +86,7 @@ fn replaceable(
     given: &AllOptions,
     awaited_hubs: Vec<u64>,
 ) -> Result<SharedSecrets, String> {
-    let secrets = config.group_secret.clone().zip(config.admin_token.clone());
-    let Some((group_secret, admin_token)) = secrets.filter(|_| config.is_self_contained) else {
+    let Some(group_secret) = config.group_secret.clone().filter(|_| config.is_self_contained) else {
         return Err("they come from its flags, its environment or its configuration file. On each hub, set a new `group-secret` and \
                     `admin-token` there, and add the old group secret to `group-secrets-revoked`. Restart all hubs together, and then \
                     run `hubctl rotate --accounts` and `hubctl archive on`"
@@ -111,7 +107,7 @@ fn replaceable(
             config.data_dir.join(GROUP_FILE).display()
         ));
     }
-    Ok(SharedSecrets { group_secret, admin_token, awaited_hubs })
+    Ok(SharedSecrets { group_secret, admin_token: config.admin_token.clone(), awaited_hubs })
 }
 
 impl SecretStore for Files {

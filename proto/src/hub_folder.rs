@@ -26,7 +26,10 @@ pub const RECOVERY_FOLDER: &str = "recovery";
 /// The options that a hub has made for itself or got by its code, with the group's secrets.
 pub const GROUP_FILE: &str = "group.toml";
 
-/// The admin token of a hub that has [`GROUP_FILE`], for operators on its machine.
+/// This empty file says that a hub with [`ADMIN_TOKEN_FILE`] never had a [`GROUP_FILE`], so that none is missing.
+pub const NO_GROUP_FILE: &str = "no-group-file";
+
+/// The admin token of a hub that has [`GROUP_FILE`] or was given no token, for operators on its machine.
 pub const ADMIN_TOKEN_FILE: &str = "admin-token";
 
 /// Where that hub serves operators, as `host:port`.

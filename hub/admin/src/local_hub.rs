@@ -32,7 +32,7 @@ pub fn credentials(
     };
     let (address, found_token) = found.unzip();
     let hubs = address.filter(|_| !names_hubs).map_or_else(|| hubs.to_vec(), |address| vec![address]);
-    // An empty file holds no token, so the hub says whether it needs one.
+    // An empty file holds no token, so the hub says where to find it.
     Ok((hubs, token.or(found_token.filter(|found| !found.expose().is_empty()))))
 }
 
@@ -57,7 +57,7 @@ fn unreadable(dir: &Path, error: &io::Error) -> AdminError {
     } else {
         let cause = paths::HUB.absence(dir).map_or_else(|| error.to_string(), |absence| absence.to_string());
         format!(
-            "{cause}. Otherwise no hub has run there with --standalone or --join-code; for other hubs, give --hub and --admin-token"
+            "{cause}. Otherwise no hub has run there, or it has its admin token from an option: then give --hub and --admin-token"
         )
     };
     AdminError::Usage(format!("--data-dir {}: {why}", dir.display()))

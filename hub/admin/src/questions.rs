@@ -186,10 +186,14 @@ impl Admin {
         ask!(self, accept_forum_loss, v1::AcceptForumLossRequest { forum_id }).map(drop)
     }
 
-    /// Says whose a forum is, by the address of an account; empty: nobody's.
-    pub async fn set_forum_owner(&self, forum_id: u32, email: &str) -> Result<(), AdminError> {
+    /// Says whose a forum is, by an address; empty: nobody's.
+    pub async fn set_forum_owner(
+        &self,
+        forum_id: u32,
+        email: &str,
+    ) -> Result<v1::ChangeForumOwnerReply, AdminError> {
         let request = v1::ChangeForumOwnerRequest { forum_id, email: email.to_owned() };
-        ask!(self, change_forum_owner, request).map(drop)
+        ask!(self, change_forum_owner, request)
     }
 
     /// Says whether only its owner and subscribers write in a forum.

@@ -31,7 +31,7 @@ pub struct Download<'a> {
     /// This is the hub's address for operators.
     pub hub: String,
     /// This is the admin token, with the hubs' key if the connection needs TLS.
-    pub token: Option<String>,
+    pub token: String,
     /// The backup is made in this folder, which does not exist before or afterwards.
     pub work_dir: &'a Path,
     /// The hub takes no messages if its disk has less room than this.
@@ -61,10 +61,8 @@ impl Drop for WorkDir<'_> {
 impl Download<'_> {
     /// Makes the backup. One that lacks something is an error, because a browser could not show that beside the file.
     pub async fn run(&self) -> Result<Packed, AdminError> {
-        let mut admin = Admin::new(std::slice::from_ref(&self.hub), ANSWER_WITHIN)?;
-        if let Some(token) = &self.token {
-            admin = admin.with_token(token.clone().into())?;
-        }
+        let admin = Admin::new(std::slice::from_ref(&self.hub), ANSWER_WITHIN)?
+            .with_token(self.token.clone().into())?;
         let _work_dir = WorkDir(self.work_dir);
         let dir = self.work_dir.join(FOLDER);
         let backup = NewBackup {

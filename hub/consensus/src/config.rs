@@ -25,7 +25,7 @@ pub struct ConsensusConfig {
     /// Follow the group without a vote.
     pub observer: bool,
     /// Authorises changes of membership.
-    pub admin_token: Option<Secret>,
+    pub admin_token: Secret,
     /// Authenticates hubs to one another.
     pub group_secret: Option<Secret>,
     /// Its previous value, during a rotation.

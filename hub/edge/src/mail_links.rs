@@ -65,6 +65,11 @@ pub fn page(parts: &Parts, outcome: LinkOutcome, back: impl FnOnce() -> Option<S
             let form = form(LinkKind::Password, button, words);
             (StatusCode::OK, title, words.say("link-password-short"), form)
         }
+        LinkOutcome::WrongPassword => {
+            let [title, _, button, _] = texts(LinkKind::Address);
+            let form = form(LinkKind::Address, button, words);
+            (StatusCode::FORBIDDEN, title, words.say("link-address-wrong"), form)
+        }
         LinkOutcome::Done(kind) => {
             let [title, _, _, done] = texts(kind);
             let link =
@@ -101,13 +106,17 @@ const fn names(kind: LinkKind) -> [&'static str; 4] {
 
 /// Goes to the page's own address.
 fn form(kind: LinkKind, button: &str, words: &Words) -> String {
-    let password = match kind {
-        LinkKind::Password => format!(
+    let field = |autocomplete: &str| {
+        format!(
             "<label for=\"password\">{}</label>\n<input id=\"password\" name=\"password\" type=\"password\" \
-             autocomplete=\"new-password\" required>\n",
+             autocomplete=\"{autocomplete}\" required>\n",
             words.say("password"),
-        ),
-        LinkKind::Address | LinkKind::Unsubscribe | LinkKind::Contact => String::new(),
+        )
+    };
+    let password = match kind {
+        LinkKind::Password => field("new-password"),
+        LinkKind::Address => field("current-password"),
+        LinkKind::Unsubscribe | LinkKind::Contact => String::new(),
     };
     format!("<form method=\"post\">\n{password}<button>{button}</button>\n</form>")
 }

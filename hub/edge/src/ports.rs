@@ -94,8 +94,6 @@ impl Port {
         let refusals = operators.env.refusals();
         let (operators, grpc) = (Arc::new(operators), answering(routes));
         let service = move |request: Request<Incoming>| {
-            // That is HTTP/2, which no page can have a browser speak without TLS. Else one of a site that has given its name to this machine
-            // could give orders where operators show no token.
             if programs::is_call(&request) {
                 return grpc(request);
             }

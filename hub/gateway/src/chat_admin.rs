@@ -51,11 +51,13 @@ pub trait ChatAdmin: Send + Sync {
         false
     }
 
-    /// Creates an account for a normalised address, and returns its random password.
-    #[doc(hidden)]
-    fn create_account(&self, _address: String, _deadline: Instant) -> Reply<'_, String> {
-        Box::pin(async { Err(CallError::Upgrading) })
-    }
+    /// Accepts the invitation for a site's owner with a new account, which gets the password in `asked`.
+    fn accept_invitation(
+        &self,
+        site: String,
+        asked: v1::AcceptInvitation,
+        deadline: Instant,
+    ) -> BoxFuture<'_, Result<v1::SiteReply, SiteError>>;
 
     /// Hands a test mail to the mail server. An error is a sentence for the operator.
     #[doc(hidden)]

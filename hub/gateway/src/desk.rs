@@ -10,8 +10,8 @@ use crate::setup::Setup;
 /// Why a request does not come from an operator.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum NoOperator {
-    /// In a sentence.
-    Stranger(String),
+    /// It does not show the admin token.
+    Stranger,
     /// So many wrong tokens came from there that none is looked at; so many seconds until the next one is.
     TooManyTries(u64),
 }

@@ -149,6 +149,8 @@ pub enum LinkOutcome {
     Asks(LinkKind),
     /// What was typed is no password that an account may have.
     BadPassword,
+    /// What was typed is not the password of the account that wants the address.
+    WrongPassword,
     /// It is done.
     Done(LinkKind),
 }

@@ -37,6 +37,8 @@ pub struct NewSite {
     pub site: v1::SiteInfo,
     /// The password of the owner's account, if that account was created with the site.
     pub password: Option<String>,
+    /// The owner takes the site with this link, if an unconfirmed account had their address.
+    pub link: Option<String>,
 }
 
 /// A backup as one tar file.

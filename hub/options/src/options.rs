@@ -90,8 +90,8 @@ pub struct Options {
     #[arg(long, env = "LOOP_HUB_JOIN_TOKEN", hide_env_values = true, help_heading = SECRETS)]
     pub join_token: Option<String>,
     /// Token that operators (hubctl) and joining hubs must present. The same on all hubs, 16 to 256 visible
-    /// characters. Without it, only connections from this machine are accepted. Set it if there is a proxy in
-    /// front of --ops-listen
+    /// characters. Without it, the hub derives one from --group-secret or makes a random one, and writes it to
+    /// the file `admin-token` in its data folder
     #[arg(long, env = "LOOP_HUB_ADMIN_TOKEN", hide_env_values = true, help_heading = SECRETS)]
     pub admin_token: Option<String>,
     /// Secret with which hubs authenticate to one another. The same on all hubs, 16 to 256 visible

@@ -13,7 +13,6 @@ use loop_hub_edge::gateway::{
     chat_admin::{Audience, ChatAdmin, HeldBack},
 };
 use loop_hub_fleet::content::Content;
-use loop_net::io::Io;
 use loop_proto::{ids::ForumId, v1};
 use tokio::time::Instant;
 
@@ -37,8 +36,6 @@ pub struct HubChatAdmin {
     pub mailer: Option<Arc<Mailer>>,
     /// Whether the hub's package has brought a peer program.
     pub has_bundled_peer: bool,
-    /// Supplies randomness.
-    pub io: Io,
 }
 
 impl ChatAdmin for HubChatAdmin {
@@ -89,8 +86,15 @@ impl ChatAdmin for HubChatAdmin {
         self.accounts.sends_mail()
     }
 
-    fn create_account(&self, address: String, deadline: Instant) -> BoxFuture<'_, Result<String, CallError>> {
-        Box::pin(async move { self.accounts.create(&address, self.io.random_id(), deadline).await })
+    fn accept_invitation(
+        &self,
+        site: String,
+        asked: v1::AcceptInvitation,
+        by: Instant,
+    ) -> BoxFuture<'_, Result<v1::SiteReply, SiteError>> {
+        let request = v1::SiteRequest { site, ..Default::default() };
+        let call = SiteCall { request, visitor: None, base_url: self.base_url.clone() };
+        Box::pin(async move { self.accounts.accept_invitation(&self.sites.0, &call, &asked, by).await })
     }
 
     fn send_test_mail(&self, address: String) -> BoxFuture<'_, Result<(), String>> {

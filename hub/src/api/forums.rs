@@ -320,6 +320,9 @@ impl HubGateway {
                     let asked = (call.request.forum.as_str(), asked);
                     return self.accounts.set_forum_password(&self.calls, visitor, asked, deadline).await;
                 }
+                Some(Action::AcceptInvitation(asked)) if !asked.password.is_empty() => {
+                    return self.accounts.accept_invitation(&self.calls, &call, asked, deadline).await;
+                }
                 Some(Action::Resume(asked)) => {
                     return self.accounts.resume_in(&call.request, visitor, &asked.token, deadline).await;
                 }

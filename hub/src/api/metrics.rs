@@ -27,24 +27,25 @@ pub struct MetricsEndpoint {
     pub probes: Probes,
     /// Anybody may read them.
     pub is_public: bool,
-    /// Checks the admin token; `None`: the hub has none.
-    pub guard: Option<Guard>,
+    /// Checks the admin token.
+    pub guard: Guard,
 }
 
 impl MetricsEndpoint {
     fn respond(&self, request: Request<()>) -> (StatusCode, String) {
         if !self.is_public {
-            let guard = self.guard.as_ref().filter(|_| request.headers().contains_key(AUTHORIZATION));
-            match guard.map(|guard| guard.check(&tonic::Request::from_http(request))) {
-                None => return (StatusCode::NOT_FOUND, ELSEWHERE.to_owned()),
-                Some(Err(Refused::Stranger(_))) => {
+            if !request.headers().contains_key(AUTHORIZATION) {
+                return (StatusCode::NOT_FOUND, ELSEWHERE.to_owned());
+            }
+            match self.guard.check(&tonic::Request::from_http(request)) {
+                Err(Refused::Stranger(_)) => {
                     return (StatusCode::FORBIDDEN, "wrong admin token\n".to_owned());
                 }
-                Some(Err(Refused::TooManyTries(seconds))) => {
+                Err(Refused::TooManyTries(seconds)) => {
                     let text = format!("too many wrong admin tokens: wait {seconds} seconds\n");
                     return (StatusCode::TOO_MANY_REQUESTS, text);
                 }
-                Some(Ok(())) => {}
+                Ok(()) => {}
             }
         }
         (StatusCode::OK, with_aliases(&self.probes.metrics()))

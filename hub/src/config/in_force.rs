@@ -26,7 +26,7 @@ impl HubConfig {
             join: self.join.clone(),
             observer: Some(self.observer),
             join_token: self.join_token.as_ref().map(|_| "***".into()),
-            admin_token: self.admin_token.as_ref().map(|_| "***".into()),
+            admin_token: self.is_admin_token_given.then(|| "***".into()),
             group_secret: self.group_secret.as_ref().map(|_| "***".into()),
             group_secret_old: self.group_secret_old.as_ref().map(|_| "***".into()),
             log_engine: Some(self.log_engine),

@@ -2,6 +2,7 @@
 //!
 //! Flag beats environment beats file beats default. Never read again after start.
 
+mod admin_token;
 mod assist;
 mod connections;
 mod devices;
@@ -88,8 +89,10 @@ pub struct HubConfig {
     pub observer: bool,
     /// What lets any machine join; `None`: only join codes do.
     pub join_token: Option<Secret>,
-    /// What operators must present; `None`: they must come from this machine.
-    pub admin_token: Option<Secret>,
+    /// What operators must present.
+    pub admin_token: Secret,
+    /// An option has named the admin token. Otherwise the hub has made it.
+    pub is_admin_token_given: bool,
     /// What other hubs must present; `None`: they must come from this machine.
     pub group_secret: Option<Secret>,
     /// What they had to present before that was changed.
@@ -328,6 +331,8 @@ impl HubConfig {
             memory,
             anchor: AnchorConfig::read(&options)?,
             shared_options,
+            admin_token: admin_token::of(&options),
+            is_admin_token_given: options.admin_token.is_some(),
             is_self_contained: false,
             serves_anybody: all.added.serve == Some(Serve::Anybody),
             origin: origin(&options, &cluster[&hub_id.get()].http)?,
@@ -353,7 +358,6 @@ impl HubConfig {
             join: options.join,
             observer: options.observer.unwrap_or(false),
             join_token: options.join_token.map(Secret::from),
-            admin_token: options.admin_token.map(Secret::from),
             group_secret: options.group_secret.map(Secret::from),
             group_secret_old: options.group_secret_old.map(Secret::from),
             log_engine: options.log_engine.unwrap_or(LogEngineKind::Sled),

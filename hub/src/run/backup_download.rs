@@ -29,7 +29,7 @@ const CHUNK_BYTES: u64 = 256 << 10;
 struct Job {
     config: Arc<HubConfig>,
     hub: SocketAddr,
-    token: Option<String>,
+    token: String,
     io: Io,
 }
 
@@ -40,8 +40,8 @@ pub(super) fn maker(parts: &Parts, bound: SocketAddr) -> Box<MakeBackup> {
 
     let hub = reachable(bound);
     let key = parts.env.tls().map(|tls| tls.key()).filter(|_| !hub.ip().is_loopback());
-    let with_key = |token: &str| key.map_or_else(|| token.to_owned(), |key| key.behind(token));
-    let token = parts.config.admin_token.as_ref().map(|token| with_key(token.expose()));
+    let token = parts.config.admin_token.expose();
+    let token = key.map_or_else(|| token.to_owned(), |key| key.behind(token));
     let job = Job { config: parts.config.clone(), hub, token, io: parts.env.io.clone() };
     let turn = Arc::new(Semaphore::new(1));
     Box::new(move || make(job.clone(), turn.clone()).boxed())

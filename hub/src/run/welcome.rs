@@ -1,4 +1,4 @@
-//! Tells the operator of a self-contained hub where everything is: in files for `hubctl`, and on standard output.
+//! Tells the operator of a hub where everything is: in files for `hubctl`, and on standard output.
 
 use std::{
     io::{self, Write},
@@ -7,37 +7,35 @@ use std::{
 };
 
 use loop_net::private_file;
-use loop_proto::hub_folder::{ADMIN_TOKEN_FILE, OPS_ADDRESS_FILE};
+use loop_proto::hub_folder::{ADMIN_TOKEN_FILE, NO_GROUP_FILE, OPS_ADDRESS_FILE};
 use loop_raft_store::machine::{Hosting, HubState, level};
 use loop_realtime::{OpenTo, Realtime};
 use tokio::time::sleep;
 
 use super::{parts::Parts, ports::Ports};
+use crate::config::HubConfig;
 
 /// How often a starting hub checks whether it is ready.
 const CHECK_EVERY: Duration = Duration::from_millis(50);
 
-/// Writes the files, and returns the task that prints the addresses once the hub is ready. Other hubs do neither.
+/// Writes the files, and returns the task that prints the addresses once a self-contained hub is ready.
 pub fn welcome(hub: &Parts, ports: &Ports) -> io::Result<Option<impl Future<Output = ()> + use<>>> {
     let config = &hub.config;
     let operators = reachable(ports.operators.local_addr()?);
     let is_encrypted = hub.env.tls().is_some() && !operators.ip().is_loopback();
     let dashboard = format!("{}://{operators}", if is_encrypted { "https" } else { "http" });
     hub.guard.login_links().set_dashboard(dashboard.clone());
+    write_files(config, operators)?;
     if !config.is_self_contained {
+        if !config.is_admin_token_given {
+            let dir = config.data_dir.display();
+            tracing::info!(
+                "the admin token is in {dir}/{ADMIN_TOKEN_FILE}, where `hubctl --data-dir {dir}` finds it"
+            );
+        }
         return Ok(None);
     }
 
-    let token = config.admin_token.as_ref().map_or("", |token| token.expose());
-    for (name, content) in
-        [(ADMIN_TOKEN_FILE, format!("{token}\n")), (OPS_ADDRESS_FILE, format!("{operators}\n"))]
-    {
-        let path = config.data_dir.join(name);
-        // Unchanged files are left alone, so that a hub on a full disk still starts.
-        if private_file::read(&path).ok().flatten().as_ref() != Some(&content) {
-            private_file::replace(&path, content.as_bytes())?;
-        }
-    }
     let scheme = if ports.https.is_some() { "https" } else { "http" };
     let local = format!("{scheme}://{}", reachable(ports.browsers[0].local_addr()?));
     let origin = config.origin.as_ref().unwrap_or(&local);
@@ -102,6 +100,32 @@ pub fn welcome(hub: &Parts, ports: &Ports) -> io::Result<Option<impl Future<Outp
         // A hub whose output is closed serves all the same.
         let _ = io::stdout().write_all(text.as_bytes());
     }))
+}
+
+/// Writes the admin token and the address for operators into the data folder, unless the operator keeps the token elsewhere.
+fn write_files(config: &HubConfig, operators: SocketAddr) -> io::Result<()> {
+    let path = |name| config.data_dir.join(name);
+    let write = |name, content: String| {
+        // Unchanged files are left alone, so that a hub on a full disk still starts.
+        match private_file::read(&path(name)) {
+            Ok(Some(stored)) if stored == content => Ok(()),
+            _ => private_file::replace(&path(name), content.as_bytes()),
+        }
+    };
+    match (config.is_self_contained, config.is_admin_token_given) {
+        (true, _) if path(NO_GROUP_FILE).exists() => _ = private_file::remove(&path(NO_GROUP_FILE))?,
+        (true, _) => {}
+        (false, false) => write(NO_GROUP_FILE, String::new())?,
+        (false, true) => {
+            // A token that the hub once made must not come back if the option is dropped.
+            if path(NO_GROUP_FILE).exists() {
+                private_file::remove(&path(ADMIN_TOKEN_FILE))?;
+            }
+            return Ok(());
+        }
+    }
+    write(ADMIN_TOKEN_FILE, format!("{}\n", config.admin_token.expose()))?;
+    write(OPS_ADDRESS_FILE, format!("{operators}\n"))
 }
 
 fn is_unused(state: &HubState) -> bool {

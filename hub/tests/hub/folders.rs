@@ -2,7 +2,6 @@
 
 use std::{collections::BTreeMap, net::SocketAddr, path::PathBuf};
 
-use loop_admin::Admin;
 use loop_hub::{
     config::{HubConfig, Options},
     doctor::examine,
@@ -14,7 +13,7 @@ use tempfile::TempDir;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
-use crate::lone_hub::{TOKEN, WITHIN, eventually, free_port, listening, metrics};
+use crate::lone_hub::{ADMIN_TOKEN, TOKEN, WITHIN, admin_at, eventually, free_port, listening, metrics};
 
 /// Where peers, browsers, the other hubs and operators reach a hub.
 #[derive(Clone, Copy)]
@@ -56,6 +55,7 @@ fn config(id: u64, data_dir: PathBuf, addrs: &Addrs) -> HubConfig {
         cluster: Some(addrs.iter().map(member).collect::<Vec<_>>().join(",")),
         bootstrap: Some(true),
         join_token: Some(TOKEN.into()),
+        admin_token: Some(ADMIN_TOKEN.into()),
         ..Options::default()
     };
     HubConfig::try_from(options).unwrap()
@@ -113,7 +113,7 @@ async fn new_addrs() -> Addrs {
 async fn agree(addrs: &Addrs) {
     for at in addrs.values() {
         eventually(|| async {
-            let admin = Admin::new(&[at.ops.to_string()], WITHIN).map_err(|error| error.to_string())?;
+            let admin = admin_at(at.ops);
             let status = admin.status().await.map_err(|error| error.to_string())?;
             let nodes = status.hubs.iter().filter_map(|hub| hub.node.as_ref());
             let is_known = |id: &u64| {
@@ -195,8 +195,7 @@ async fn hubs_with_different_group_secrets_say_so_of_each_other() {
     });
     for (id, said) in [(1, "answers for h2 has another --group-secret"), (2, "answers for h1 has another")] {
         eventually(|| async {
-            let admin =
-                Admin::new(&[addrs[&id].ops.to_string()], WITHIN).map_err(|error| error.to_string())?;
+            let admin = admin_at(addrs[&id].ops);
             let status = admin.status().await.map_err(|error| error.to_string())?;
             let problems = status.health.unwrap_or_default().problems;
             let is_told = problems.iter().any(|problem| problem.contains(said));

@@ -13,7 +13,7 @@ use std::{
 use clap::Parser;
 use loop_hub::{config::Options, environment::Environment as HubEnvironment};
 use loop_hubctl::{Args, Environment};
-use loop_net::io::Io;
+use loop_net::{admin_token::authorized, io::Io};
 use loop_proto::{
     import_file::ImportWriter,
     v1::{self, admin_service_client::AdminServiceClient},
@@ -27,7 +27,7 @@ use tonic_health::pb::{
     HealthCheckRequest, health_check_response::ServingStatus, health_client::HealthClient,
 };
 
-use crate::lone_hub::{LoneHub, Volunteer, WITHIN, eventually, exchange, hello};
+use crate::lone_hub::{ADMIN_TOKEN, LoneHub, Volunteer, WITHIN, eventually, exchange, hello};
 
 const PEER_SERVICE: &str = "loop.p2p.v1.PeerService";
 
@@ -54,7 +54,9 @@ pub async fn ctl(hub: &LoneHub, line: &str) -> (u8, String) {
 /// The same with what is said when it fails.
 pub async fn ctl_saying(hub: &LoneHub, line: &str) -> (u8, String, String) {
     let grpc = hub.grpc.to_string();
-    let args = Args::parse_from(["hubctl", "--hub", &grpc].into_iter().chain(line.split(' ')));
+    let args = Args::parse_from(
+        ["hubctl", "--hub", &grpc, "--admin-token", ADMIN_TOKEN].into_iter().chain(line.split(' ')),
+    );
     let mut out = Vec::new();
     let env = Environment {
         now_ms: 0,
@@ -103,17 +105,6 @@ async fn a_hub_is_ready_while_a_peer_is_connected_and_peers_may_come_before_it_i
     let volunteer = Volunteer::join(&hub, "attic").await;
     assert_eq!(hub.told(200).await, "ready\n");
     assert_eq!(hub.get("/readyz").await, (200, "ready\n".into()));
-    assert!(
-        hub.ask("/").await.1.contains("<title>Dashboard"),
-        "without a token for whoever is on this machine"
-    );
-    // A site that has given its name to this machine neither looks nor gives orders.
-    for asked in ["GET /", "POST /loop.p2p.v1.AdminService/Status"] {
-        let head =
-            "HTTP/1.1\r\nHost: evil.example\r\nContent-Type: application/grpc\r\nConnection: close\r\n\r\n";
-        let told = exchange(hub.ops, &format!("{asked} {head}")).await.unwrap();
-        assert!(told.starts_with("HTTP/1.1 403 "), "{asked}: {told}");
-    }
     grpc_says(&hub, "", true).await;
     let (code, status) = ctl(&hub, "status").await;
     assert_eq!((code, status.contains("all is well")), (0, true), "{status}");
@@ -167,10 +158,8 @@ async fn hears(page: &mut TcpStream, words: &str) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn operators_see_all_in_a_browser_once_they_have_shown_the_token() {
-    const SHOWN: &str = "0123456789-operators";
     let folder = tempfile::tempdir().unwrap();
-    let options = Options { admin_token: Some(SHOWN.into()), ..Options::default() };
-    let hub = LoneHub::start_with(options, folder.path(), HubEnvironment::new(Io::system())).await;
+    let hub = LoneHub::start(folder.path()).await;
     let attic = Volunteer::join(&hub, "<b>attic").await;
     for path in ["/", "/script.js", "/api/summary", "/api/live", "/api/forums", "/nothing"] {
         let told = browse(&hub, &format!("GET {path}"), "", "").await;
@@ -185,9 +174,9 @@ async fn operators_see_all_in_a_browser_once_they_have_shown_the_token() {
         assert!(told.starts_with("HTTP/1.1 403 "), "{told}");
     }
 
-    let entered = browse(&hub, "POST /login", "", &format!("token={SHOWN}")).await;
+    let entered = browse(&hub, "POST /login", "", &format!("token={ADMIN_TOKEN}")).await;
     let cookie = entered.lines().find_map(|line| line.strip_prefix("set-cookie: ")).expect("a session");
-    assert!(cookie.contains("; HttpOnly; SameSite=Lax") && !cookie.contains(SHOWN), "{cookie}");
+    assert!(cookie.contains("; HttpOnly; SameSite=Lax") && !cookie.contains(ADMIN_TOKEN), "{cookie}");
     let session = format!("Cookie: {}\r\n", cookie.split(';').next().unwrap());
     let page = browse(&hub, "GET /", &session, "").await;
     for part in ["default-src 'none'; script-src 'self'", "frame-ancestors 'none'", "<table id=\"peers\""] {
@@ -205,7 +194,8 @@ async fn operators_see_all_in_a_browser_once_they_have_shown_the_token() {
         (&"<b>attic".into(), &"leader".into())
     );
     // Programs show the token as hubctl does.
-    let forums = browse(&hub, "GET /api/forums", &format!("Authorization: Bearer {SHOWN}\r\n"), "").await;
+    let forums =
+        browse(&hub, "GET /api/forums", &format!("Authorization: Bearer {ADMIN_TOKEN}\r\n"), "").await;
     assert!(forums.ends_with("{\"forums\":[],\"more\":false}"), "{forums}");
     // What is ordered on the page, by whom, and by no page of another site.
     let json = "Content-Type: application/json\r\n";
@@ -286,6 +276,7 @@ async fn forums_with_too_few_live_copies_are_told_listed_and_counted() {
     loop {
         let after = listed.last().copied().unwrap_or(0);
         let request = v1::ListForumsRequest { after, limit: 1, unhealthy: true, ..Default::default() };
+        let request = authorized(tonic::Request::new(request), Some(&ADMIN_TOKEN.to_owned().into()));
         let page = AdminServiceClient::new(hub.channel()).list_forums(request).await.unwrap().into_inner();
         assert_eq!(page.forums.len(), 1);
         let live: BTreeSet<u32> = page.forums[0].live.iter().copied().collect();

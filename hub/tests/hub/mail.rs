@@ -204,7 +204,11 @@ async fn whoever_confirms_an_address_at_the_domain_that_the_owner_has_named_may_
     let subscribe = format!("/confirm.php?callback=cb&uid=1&sub=team&ses={bob}");
     told(hub.http, &subscribe, "cb(\"FAILURE\")").await;
     let link = link(&mail_to("bob@corp.example", &mut mails).await);
-    assert!(press(&hub, &link, "").await.contains("Your address is confirmed"));
+    // Somebody who reads this mail, and has not made the account, must not confirm it for a stranger.
+    told(hub.http, &link, "autocomplete=\"current-password\" required").await;
+    assert!(press(&hub, &link, "password=not-the-accounts").await.starts_with("HTTP/1.1 403"));
+    told(hub.http, &standing, "\"may_subscribe\":false").await;
+    assert!(press(&hub, &link, "password=long-enough").await.contains("Your address is confirmed"));
     told(hub.http, &standing, "\"may_subscribe\":true,\"must_confirm\":false").await;
     told(hub.http, &subscribe, "cb(\"192.").await;
     hub.stop().await;
@@ -244,13 +248,18 @@ async fn a_role_and_a_new_address_need_the_mail_of_that_address() {
     assert!(ask_site(&hub, &bob, change).await.contains(r#""pending":true"#));
     assert!(ask_site(&hub, &ann, &add("bob@new.example")).await.starts_with("HTTP/1.1 404"));
     let link = link(&mail_to("bob@new.example", &mut mails).await);
-    assert!(press(&hub, &link, "").await.contains("Your address is confirmed"));
+    assert!(press(&hub, &link, "password=not-the-accounts").await.starts_with("HTTP/1.1 403"));
+    assert!(press(&hub, &link, "password=long-enough").await.contains("Your address is confirmed"));
     assert!(press(&hub, &link, "").await.starts_with("HTTP/1.1 404"));
     assert!(
         ask_site(&hub, &ann, &add("bob@new.example"))
             .await
             .contains(r#""email":"bob@new.example","unconfirmed":false"#)
     );
+
+    // The operator gives a confirmed account a site without a link.
+    let (code, made) = crate::health::ctl(&hub, "site create Coffee --owner bob@new.example").await;
+    assert!(code == 0 && made.contains("bob@new.example") && !made.contains("#join="), "{made}");
     hub.stop().await;
     server.abort();
 }

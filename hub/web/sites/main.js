@@ -11,6 +11,7 @@ import { embed } from './embed.js';
 import { failover } from './failover.js';
 import { takeHandover } from './handover.js';
 import { Inbox } from './inbox.js';
+import { accept, acceptWithNewAccount, invitation } from './invitation.js';
 import { bans, forums, log, members } from './lists.js';
 import { live } from './live.js';
 import { badge, drawTabs, panelsOf, showCount } from './navigation.js';
@@ -46,9 +47,6 @@ const mayLeave = () => (inbox?.mayLeave() ?? true) && mayDiscard();
 
 /** @param {Record<string, unknown>} parts By their ids: whether each is shown. */
 const show = (parts) => Object.entries(parts).forEach(([id, isShown]) => { inputById(id).hidden = !isShown; });
-
-/** The site and the token of the invitation whose link has led here. */
-const invitation = () => /^#join=(\w+)\.(\w+)/.exec(window.location.hash)?.slice(1);
 
 /** @param {Site[]} sites */
 function showElsewhere(sites) {
@@ -133,6 +131,13 @@ function contentOf(standing) {
   return checklist(standing, { redraw: draw, open: openPanel, handedOver: (isTheirs && handedOver?.password) || '' });
 }
 
+/** Says above the log-in form what its person is invited to, and suggests the address that the operator has named. */
+function showInvitation() {
+  const owner = invitation()?.owner ?? '';
+  inputById('invited').firstElementChild?.replaceChildren(text(owner ? 'invited-owner' : 'invited'));
+  inputById('email').value ||= owner;
+}
+
 async function draw() {
   const number = ++draws;
   isOutdated = true;
@@ -165,6 +170,7 @@ async function draw() {
   inbox = site && panel === 'inbox' ? new Inbox(site, place || (!counts?.open && counts?.moderation ? 'moderation' : ''), pictures.splice(0)) : null;
   outbox.wake();
   inputById('warnings').replaceChildren(...notices);
+  showInvitation();
   show({ 'invited': !email && invitation(), 'login': !email, 'account': email, 'chooser': sites.length, 'create': email && !site && mayCreate });
   show({ 'closed': email && !site && !mayCreate, 'tabs': site, 'without-site': !site && !listed.policy.sites_only });
   showProfile(profile);
@@ -192,15 +198,15 @@ async function choose(id) {
 
 /** Draws the page, and accepts an invitation once somebody is logged in. */
 async function enter(wantedPanel = '') {
-  const [site, token] = invitation() ?? [];
+  const invited = invitation();
   panel = wantedPanel;
   await draw();
-  if (!site || inputById('account').hidden) {
+  if (!invited || inputById('account').hidden) {
     return '';
   }
-  const { sites: [joined] } = await ask(site, { accept_invitation: { token } });
-  await choose(site);
-  return joined.role === 'owner' ? text('own-invitation') : text('joined', joined.settings.name);
+  const outcome = await accept(invited, (await fetchProfile()).email);
+  await choose(invited.place);
+  return outcome;
 }
 
 /**
@@ -216,9 +222,25 @@ async function logIn({ email, password }) {
   return answer.includes('NEW_USER');
 }
 
+/**
+ * Lets an invited owner in whose log-in was refused, because a stranger may have registered their address.
+ * @param {import('./handover.js').Credentials} credentials
+ * @param {unknown} refusal Anybody else is told this.
+ */
+async function takeAddress(credentials, refusal) {
+  const invited = invitation();
+  if (!invited || invited.owner !== credentials.email.toLowerCase() || !await acceptWithNewAccount(invited, credentials.password)) {
+    throw refusal;
+  }
+  window.history.replaceState(null, '', `#${invited.place}`);
+  await logIn(credentials);
+  return true;
+}
+
 onSubmit(inputById('login'), async () => {
   const email = inputById('email').value.trim();
-  const isNew = await logIn({ email, password: inputById('password').value });
+  const credentials = { email, password: inputById('password').value };
+  const isNew = await logIn(credentials).catch((refusal) => takeAddress(credentials, refusal));
   inputById('password').value = '';
   if (isNew) {
     noteOwnPassword(email);

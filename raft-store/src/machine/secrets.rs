@@ -111,9 +111,14 @@ impl HubState {
         self.sessions.with_keys().filter(move |(_, session)| is_wanted(&session.record)).map(|(key, _)| *key)
     }
 
-    /// Returns the unused invitations of staff and of devices.
+    /// Returns the unused invitations of staff, of forums' owners and of devices. It scans all entries.
     pub(super) fn open_invitations_of_people(&self) -> impl Iterator<Item = Key> {
-        let of_staff = self.sites.all().flat_map(|site| self.sites.of_kind(site, Kind::Invitation));
+        let counts =
+            |key: Key| self.level >= super::level::SAFE_DEFAULTS || self.sites.site(key.scope).is_some();
+        let of_staff = self
+            .sites
+            .after(None)
+            .filter(move |entry| entry.key.kind == Kind::Invitation && counts(entry.key));
         of_staff.chain(self.sites.of_kind(Scope::GROUP, Kind::DeviceInvitation)).map(|entry| entry.key)
     }
 

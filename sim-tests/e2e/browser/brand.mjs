@@ -114,6 +114,25 @@ async function aStrangersPageLogsNobodyIn({ site }) {
   await page.context().close();
 }
 
+async function anOwnerGetsInAlthoughAStrangerWasFirst() {
+  // Mail to this domain is never sent.
+  const address = 'second@owner.invalid';
+  await clientOf(server.url).account(address);
+  const { link } = JSON.parse(server.hubctl('--json', 'site', 'create', 'Second', '--owner', address));
+  const page = await person();
+  await page.goto(link);
+  await page.getByText('You are invited to be the owner').waitFor();
+  assert.equal(await page.locator('#email').inputValue(), address);
+  await page.locator('#password').fill('the password of the owner');
+  assert.match(await isAsked(page, () => page.locator('#password').press('Enter'), true), /has an account with another password/);
+  await page.locator('#line').waitFor();
+
+  // An owner who is logged in only follows the link.
+  await page.goto(JSON.parse(server.hubctl('--json', 'site', 'create', 'Third', '--owner', address)).link);
+  await page.locator('#said').getByText('You are the owner now.').waitFor();
+  await page.context().close();
+}
+
 async function isMailedOnceMailIsSetUp() {
   await server.restartWithMail();
   const mail = (await until('the owner is mailed', () => server.mails[0])).replaceAll('=\n', '');
@@ -296,6 +315,7 @@ try {
   await once(shop.listen(0, '127.0.0.1'), 'listening');
   const owner = await getsTheSiteWithOneClick(await server.start({ sendsMail: false }));
   await aStrangersPageLogsNobodyIn(owner);
+  await anOwnerGetsInAlthoughAStrangerWasFirst();
   await isMailedOnceMailIsSetUp();
   await losesNothingTyped(owner);
   const day = await setsHours(owner);

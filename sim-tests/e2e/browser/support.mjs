@@ -27,6 +27,10 @@ export async function linkIn(address, words, link = words) {
 export async function confirms(someone, address) {
   const page = await someone.page.context().newPage();
   await page.goto(await linkIn(address, 'link.php'));
+  // Only the address of an account needs its password.
+  for (const field of await page.getByLabel('Password').all()) {
+    await field.fill('correct horse');
+  }
   await page.getByRole('button').click();
   await page.getByText('Your address is confirmed').waitFor();
   await page.close();

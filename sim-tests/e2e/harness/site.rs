@@ -68,6 +68,12 @@ impl EventStream {
     }
 }
 
+/// Returns the site or forum, and the token, of the invitation whose `link` is in an answer.
+pub fn invitation_in(answer: &Value) -> Result<(&str, &str)> {
+    let end = answer["link"].as_str().and_then(|link| link.split_once("/sites#join="));
+    end.and_then(|(_, end)| end.split_once('.')).with_context(|| format!("no link in {answer}"))
+}
+
 /// One person.
 #[derive(Clone)]
 pub struct Person {
@@ -281,6 +287,12 @@ impl Person {
     pub async fn invite(&self, site: &str, guest: &Self) -> Result<()> {
         let made = self.act(site, "", json!({"invite_moderator": {}})).await?;
         guest.act(site, "", json!({"accept_invitation": {"token": made["token"]}})).await.map(drop)
+    }
+
+    /// Follows the link in what `hubctl` or the dashboard has answered, and so becomes an owner.
+    pub async fn accept(&self, answer: &Value) -> Result<()> {
+        let (place, token) = invitation_in(answer)?;
+        self.act(place, "", json!({"accept_invitation": {"token": token}})).await.map(drop)
     }
 
     /// A site's inbox, newest first.

@@ -166,7 +166,7 @@ class Formats(unittest.TestCase):
             return hub
 
         with separate(LoneHub(self.work / "without")).running() as hub:
-            self.assertEqual([metrics(hub), metrics(hub, TOKEN)], [404, 404])
+            self.assertEqual([metrics(hub), metrics(hub, TOKEN)], [404, 403])
             self.assertNotEqual(hubctl(hub), 0)
         with separate(LoneHub(self.work / "with", "--admin-token", TOKEN)).running() as hub:
             self.assertEqual([metrics(hub), metrics(hub, TOKEN[::-1]), metrics(hub, TOKEN)], [404, 403, 200])

@@ -60,10 +60,13 @@ async fn assert_apart(volunteers: &[Installation], public: &[&Marker], secret: &
 async fn volunteers_never_get_what_is_confined() -> Result<()> {
     let ((mut hub, volunteers), folder) = (with_volunteers().await?, tempfile::tempdir()?);
     let (owner, guest) = (Person::with_account(&hub.url, "Olga", 1).await?, Person::new(&hub.url, "Ian", 2)?);
-    let create = |flag| format!("site create Tea --owner {}{flag}", owner.email());
-    let id = |made: Value| made["id"].as_str().map(|id| format!("{id}/chat")).context("no site");
-    let (confined, open) = (id(hub.done(&create(" --confined")).await?)?, id(hub.done(&create("")).await?)?);
-    let closed = id(hub.done(&create(" --members-only")).await?)?;
+    let create = async |flag: &str| {
+        let made = hub.done(&format!("site create Tea --owner {}{flag}", owner.email())).await?;
+        owner.accept(&made).await?;
+        made["id"].as_str().map(|id| format!("{id}/chat")).context("no site")
+    };
+    let (confined, open) = (create(" --confined").await?, create("").await?);
+    let closed = create(" --members-only").await?;
     hub.done("confine forum alone").await?;
     let secret = [
         show(&guest, &confined, 1, json!({})).await?,

@@ -85,7 +85,11 @@ async fn a_server_for_own_sites_gives_strangers_nothing_until_the_operator_opens
     let mut sites = Vec::new();
     for desk in [false, true] {
         let made = order(&hub, "site", json!({"name": "Shop", "owner": olga.email(), "desk": desk})).await?;
-        let site = made.json::<Value>().await?["site"]["id"].as_str().context("no site")?.to_owned();
+        let made: Value = made.json().await?;
+        let site = made["site"]["id"].as_str().context("no site")?.to_owned();
+        // Anybody could have made Olga's account, so it gets the site only by the link.
+        assert_eq!(olga.ask(&site, "", &json!({"show": {}})).await?.status, 404);
+        olga.accept(&made).await?;
         eve.write(&format!("{site}/chat"), "do you ship?").await?;
         sites.push(site);
     }

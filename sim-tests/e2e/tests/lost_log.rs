@@ -185,7 +185,7 @@ async fn forums_stay_in_their_sites_or_are_closed() -> Result<()> {
         }
         let owner = Person::with_account(&hub.url, "Olga", 1).await?;
         for site in [&desk, &new_club].into_iter().filter(|_| report.contains("hubctl site transfer")) {
-            hub.done(&format!("site transfer {site} {}", owner.email())).await?;
+            owner.accept(&hub.done(&format!("site transfer {site} {}", owner.email())).await?).await?;
         }
         assert_eq!(inbox(&owner, &desk).await?, [2, 2]);
         assert_eq!(owner.read(&new_forums[1]).await?.len(), 1);

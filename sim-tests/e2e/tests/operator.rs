@@ -353,7 +353,7 @@ async fn refused_verify(hub: &str, forum: u32) -> Result<(Option<i32>, String)> 
 /// A hub alone, started by hand.
 struct LoneHub {
     /// Killed when this is dropped.
-    _process: Child,
+    process: Child,
     grpc: String,
     log: PathBuf,
 }
@@ -373,7 +373,7 @@ impl LoneHub {
             .stderr(File::create(&log)?)
             .kill_on_drop(true)
             .spawn()?;
-        Ok(Self { _process: process, grpc, log })
+        Ok(Self { process, grpc, log })
     }
 
     /// Waits until it has asked to be let in, and was not.
@@ -384,6 +384,42 @@ impl LoneHub {
         })
         .await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_hub_that_was_given_no_admin_token_makes_one() -> Result<()> {
+    const SECRET: [&str; 2] = ["--group-secret", "0123456789-of-these-hubs"];
+    let folder = tempfile::tempdir()?;
+    let start = |id, flags: &[&str]| LoneHub::start(id, folder.path(), flags);
+    let data_dir = |id: u64| folder.path().join(format!("hub-{id}"));
+    let lists_hubs = async |id: u64, count: usize| {
+        let dir = data_dir(id).display().to_string();
+        eventually("served", Duration::from_secs(60), || async {
+            let said = hubctl_showing(None, &["--data-dir", &dir, "--json", "status"]).await?;
+            anyhow::ensure!(said.json()?["hubs"].as_array().map(Vec::len) == Some(count), "{said:?}");
+            Ok(())
+        })
+        .await;
+    };
+
+    // Hubs with the same group secret have the same token, which the second one needs to join.
+    let first = start(1, &[&["--bootstrap"], SECRET.as_slice()].concat())?;
+    let _second = start(2, &[&["--join", &first.grpc], SECRET.as_slice()].concat())?;
+    let mut alone = start(3, &["--bootstrap"])?;
+    for (id, count) in [(1, 2), (2, 2), (3, 1)] {
+        lists_hubs(id, count).await;
+        let address = fs::read_to_string(data_dir(id).join("ops-address"))?;
+        let said = hubctl_showing(None, &["--hub", address.trim(), "accounts", "list"]).await?;
+        assert!(said.code == Some(1) && said.err.contains("admin token"), "{said:?}");
+    }
+
+    // A hub without any secret starts again, and keeps its token.
+    let token = fs::read_to_string(data_dir(3).join("admin-token"))?;
+    alone.process.kill().await?;
+    let _again = start(3, &["--bootstrap"])?;
+    lists_hubs(3, 1).await;
+    assert_eq!(fs::read_to_string(data_dir(3).join("admin-token"))?, token);
+    Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread")]

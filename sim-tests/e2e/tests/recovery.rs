@@ -154,7 +154,7 @@ async fn without_a_backup_all_messages_are_saved_and_only_protected_forums_are_c
     assert_eq!((reader.read(TEA).await?.len(), reader.read(NEW).await?.len()), (125, 1));
     let owner = Person::with_account(&hub.url, "Olga", 1).await?;
     assert!(owner.read(PROTECTED[2]).await?.is_empty());
-    hub.done(&format!("forum owner f182 {}", owner.email())).await?;
+    owner.accept(&hub.done(&format!("forum owner f182 {}", owner.email())).await?).await?;
     assert_eq!(owner.read(PROTECTED[2]).await?.len(), 2);
 
     hub.kill().await?;

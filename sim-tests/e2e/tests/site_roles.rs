@@ -59,7 +59,7 @@ async fn each_action_takes_its_role_in_this_very_site() -> Result<()> {
         account("Dan", 4).await?,
     );
     let (site, _) = (owner.create_site(json!({})).await?, other.create_site(json!({})).await?);
-    owner.act(&site, "", json!({"add_moderator": {"email": moderator.email()}})).await?;
+    owner.invite(&site, &moderator).await?;
     let (forum, stranger, troll) =
         (format!("{site}/chat"), Person::new(&hub.url, "Eve", 5)?, Person::new(&hub.url, "Troll", 6)?);
     troll.post(&forum, "first!").await?;

@@ -279,6 +279,7 @@ async fn site_survives_a_restart_and_a_restore_under_other_ids() -> Result<()> {
             .is_some_and(|line| line.contains(&format!("{}/embed.js\" data-forum=\"{site}/", hub.url))),
         "{made}"
     );
+    ann.accept(&made).await?;
     ann.act(site, "older", json!({"add_forum": {}})).await?;
     assert_eq!(
         troll.say(&format!("{site}/chat"), "back", &[]).await?.verdict(),

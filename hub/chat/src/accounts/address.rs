@@ -1,7 +1,7 @@
 //! Gives an account another address. Where mail is sent, the change waits until a link to the new address is followed.
 
 use loop_atomjump::{Words, normalize};
-use loop_hub_gateway::{CallError, LinkKind, LinkOutcome, SiteError, SiteVisitor};
+use loop_hub_gateway::{CallError, FollowedLink, LinkKind, LinkOutcome, SiteError, SiteVisitor};
 use loop_proto::{
     ids::EmailKey,
     sites::Scope,
@@ -84,7 +84,7 @@ impl Accounts {
     pub(super) async fn follow_to_new_address(
         &self,
         (links, shown): (&Links, &Shown),
-        is_pressed: bool,
+        link: &FollowedLink,
         deadline: Instant,
     ) -> Result<LinkOutcome, CallError> {
         let now = self.log.now();
@@ -97,15 +97,19 @@ impl Accounts {
             })
         });
         let Some((account, email)) = found else { return Ok(LinkOutcome::Void) };
-        if !is_pressed {
-            return Ok(LinkOutcome::Asks(LinkKind::Address));
+        let Some(typed) = &link.pressed else { return Ok(LinkOutcome::Asks(LinkKind::Address)) };
+        let target = Target::Account(EmailKey::of(&account.email));
+        self.tries.spend(target, link.from).map_err(CallError::TooManyTries)?;
+        if !self.is_own_account(&account, typed).await? {
+            return Ok(LinkOutcome::WrongPassword);
         }
+        self.tries.forgive(target, link.from);
         let is_changed = self.move_to(&account, email, true, deadline).await?;
         Ok(if is_changed { LinkOutcome::Done(LinkKind::Address) } else { LinkOutcome::Void })
     }
 
     /// `false`: another account has got that address meanwhile, or this one another password.
-    async fn move_to(
+    pub(super) async fn move_to(
         &self,
         account: &Account,
         new_email: String,

@@ -93,7 +93,7 @@ impl Accounts {
                 Allows::ConfirmAddress => LinkKind::Address,
                 Allows::Unsubscribe(_) => LinkKind::Unsubscribe,
                 Allows::NewAddress => {
-                    return self.follow_to_new_address((links, &shown), is_pressed, deadline).await;
+                    return self.follow_to_new_address((links, &shown), &link, deadline).await;
                 }
                 Allows::ConfirmContact(_) | Allows::LeaveSite(_) | Allows::Resume(_) => {
                     return self.follow_to_site(&shown, is_pressed, deadline).await;
@@ -111,10 +111,19 @@ impl Accounts {
             match shown.allows {
                 Allows::NewPassword => return self.choose_password(&account, &typed, deadline).await,
                 Allows::Unsubscribe(forum) => self.end_subscription(&account, forum, deadline).await?,
+                _ if !self.is_own_account(&account, &typed).await? => return Ok(LinkOutcome::WrongPassword),
                 _ => self.confirm(&account, deadline).await?,
             }
             Ok(LinkOutcome::Done(kind))
         })
+    }
+
+    /// Returns whether the person who confirms an address also has the account. Otherwise they would confirm the account of a stranger
+    /// who has registered their address.
+    ///
+    /// The page of the link cannot be sent without a password. A program that reads the address's mail and sends none vouches for the account.
+    pub(super) async fn is_own_account(&self, account: &Account, typed: &str) -> Result<bool, CallError> {
+        Ok(typed.is_empty() || self.passwords.is_right(typed, &account.password).await?)
     }
 
     /// All sessions of the account end.
@@ -127,11 +136,14 @@ impl Accounts {
         let Some(password) = self.passwords.hash_for_account(typed).await? else {
             return Ok(LinkOutcome::BadPassword);
         };
-        self.confirm(account, deadline).await?;
         let (email, compared) = (account.email.clone(), account.password.clone());
         let change = v1::SetPassword { email, password, compared };
         match self.propose(Body::SetPassword(change), deadline).await {
-            Ok(()) => Ok(LinkOutcome::Done(LinkKind::Password)),
+            Ok(()) => {
+                // The former password may be a stranger's, so it ends before the address counts as confirmed.
+                self.confirm(account, deadline).await?;
+                Ok(LinkOutcome::Done(LinkKind::Password))
+            }
             // In this moment there was another one.
             Err(Refused::Password) => Ok(LinkOutcome::Void),
             Err(Refused::Call(error)) => Err(error),

@@ -5,10 +5,10 @@
 
 pub(crate) mod address;
 mod by_mail;
-mod by_operator;
 mod claims;
 mod contacts;
 mod identity;
+mod invited;
 mod links;
 mod passwords;
 mod refused;

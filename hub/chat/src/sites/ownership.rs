@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use data_encoding::HEXLOWER;
-use loop_atomjump::{escape::attr, normalize, post::Post};
+use loop_atomjump::{escape::attr, post::Post};
 use loop_hub_gateway::SiteError;
 use loop_proto::{ids::ForumKey, sites::Scope, v1};
 use loop_raft_store::machine::{
@@ -16,7 +16,9 @@ use loop_raft_store::machine::{
 use super::{
     confinement,
     context::{Context, NO_SITE, Reply, page},
-    conversations, inbox, retention,
+    conversations, inbox,
+    invitations::NewOwner,
+    retention,
     settings::{self, Stored, checks},
 };
 use crate::{
@@ -36,14 +38,6 @@ pub(super) fn log_in_first() -> SiteError {
 /// Returns the policy that holds for the caller. The operator is shown the one for strangers.
 fn policy(cx: &Context<'_>, state: &HubState) -> v1::SitePolicy {
     cx.calls.policy_for(state, cx.call.visitor.as_ref().is_some_and(|visitor| visitor.is_local))
-}
-
-pub(super) fn account_of(cx: &Context<'_>, email: &str) -> Result<Account, SiteError> {
-    let account =
-        normalize::address(email).and_then(|email| cx.read(|state| state.accounts().get(&email).cloned()));
-    account.ok_or(SiteError::NotFound(
-        "there is no account with that address: it is made by logging in once, at /sites",
-    ))
 }
 
 /// The caller's own user, if the operator lets them make a site.
@@ -77,13 +71,13 @@ pub(super) async fn create(cx: &Context<'_>, asked: v1::CreateSite) -> Reply {
     let rules = v1::SiteSettings { name: asked.name, origins: asked.origins, ..Default::default() };
     let settings = Stored { rules, ..Default::default() }.checked().map(|stored| stored.rules);
     let (owner, role) = match cx.role {
-        // The dashboard creates a missing account, so it must hear of invalid settings first.
+        // Invalid settings must leave no stand-in behind.
         SiteRole::Operator if let Err(invalid) = settings => return Err(invalid),
-        SiteRole::Operator => (account_of(cx, &asked.owner_email)?.user, SiteRole::Operator),
+        SiteRole::Operator => (NewOwner::named(cx, &asked.owner_email).await?, SiteRole::Operator),
         _ if !asked.owner_email.is_empty() => {
             return Err(SiteError::Forbidden("only an operator makes sites for others"));
         }
-        _ => (cx.read(|state| creator(cx, state))?, SiteRole::Owner),
+        _ => (NewOwner::known(cx.read(|state| creator(cx, state))?), SiteRole::Owner),
     };
     let mut settings = settings?;
     // Where the twins would be too many, the typed ones stay alone.
@@ -91,7 +85,7 @@ pub(super) async fn create(cx: &Context<'_>, asked: v1::CreateSite) -> Reply {
         checks::origins(origins::with_www(settings.origins.clone())).unwrap_or(settings.origins);
     let site = v1::SiteRecord {
         version: cx.new_version(),
-        owner,
+        owner: owner.user,
         moderators: Vec::new(),
         settings: Some(settings),
         keys: vec![new_key(cx)],
@@ -108,24 +102,27 @@ pub(super) async fn create(cx: &Context<'_>, asked: v1::CreateSite) -> Reply {
     let record =
         record.or_else(|| cx.read(|state| confinement::record(state, confined)).ok().filter(|_| asked.desk));
     let values = [Value::Site(Box::new(site))].into_iter().chain(record.map(Value::Confinement));
-    let entries = values.map(|value| Entry::of(scope, value));
-    cx.change_with_extras(scope, 0, entries, Vec::new(), first_extras(cx, owner)).await?;
-    shown(cx, scope, role)
+    let entries = values.map(|value| Entry::of(scope, value)).chain(owner.invitation(cx, scope));
+    cx.change_with_extras(scope, 0, entries, Vec::new(), first_extras(cx, owner.user)).await?;
+    Ok(owner.tell(cx, &scope.site_id(), shown(cx, scope, role)?))
 }
 
 /// Returns the extras of a new site, unless the group cannot store any yet.
 fn first_extras(cx: &Context<'_>, owner: u32) -> Option<v1::SiteExtras> {
-    // Whoever has signed up at a hub with a mail server has got the link already.
-    let may_lack_link = cx.role == SiteRole::Operator || !cx.calls.sends_mail;
     cx.read(|state| {
-        let is_unconfirmed = state.accounts().of_user(owner).is_some_and(|account| !account.is_confirmed);
-        let is_first_site = state.sites_owned_by(owner).next().is_none();
         (state.level() >= level::SITE_EXTRAS).then(|| v1::SiteExtras {
             theme: "page".to_owned(),
-            awaits_welcome: may_lack_link && is_unconfirmed && is_first_site,
+            // Whoever has signed up at a hub with a mail server has got the link already.
+            awaits_welcome: !cx.calls.sends_mail && needs_welcome(state, owner),
             ..Default::default()
         })
     })
+}
+
+/// Returns whether a user who gets a site is to be asked by mail to confirm their address. One such mail is enough for all their sites.
+pub(super) fn needs_welcome(state: &HubState, owner: u32) -> bool {
+    let is_unconfirmed = state.accounts().of_user(owner).is_some_and(|account| !account.is_confirmed);
+    is_unconfirmed && state.sites_owned_by(owner).next().is_none()
 }
 
 pub(super) fn list(cx: &Context<'_>, asked: v1::ListPage) -> Reply {

@@ -21,9 +21,10 @@ use prost::Message as _;
 use super::{
     confinement,
     context::{Claim, Context, NO_SITE, Reply},
+    invitations,
     moderation::ban_info,
     ownership::shown,
-    retention, staff,
+    retention,
 };
 
 /// So that nobody takes the room of all.
@@ -181,7 +182,7 @@ async fn answer(cx: &Context<'_>, answer: Answer, receipt: &v1::SiteReceipt) -> 
         }
         Answer::Invitation => {
             let (site, reply) = show(SiteRole::Owner)?;
-            Ok(staff::with_invitation(cx, site, HEXLOWER.encode(&cx.token_secret()), reply))
+            Ok(invitations::with_link(cx, &site.site_id(), HEXLOWER.encode(&cx.token_secret()), reply))
         }
         Answer::Moderation => {
             let scope = cx.require(SiteRole::Moderator)?;

@@ -23,7 +23,8 @@ use tokio::time::Instant;
 use super::{
     bots, confinement,
     context::{Context, Reply},
-    conversations, export, inbox, members, moderation, notifications, ownership, personal_data, push,
+    conversations, export, inbox, invitations, members, moderation, new_owner, notifications, ownership,
+    personal_data, push,
     receipts::Once,
     resumed_search, retention, search, settings, sign_on, staff, takedown, visitors, webhooks, welcome,
 };
@@ -282,7 +283,7 @@ async fn dispatch(cx: &Context<'_>, action: Action) -> Reply {
         Action::RetireKey(_) => ownership::retire_key(cx).await,
         Action::ListLog(page) => ownership::list_log(cx, page),
         Action::RemoveSite(_) => ownership::remove_site(cx).await,
-        Action::Transfer(account) => staff::transfer(cx, &account.email).await,
+        Action::Transfer(account) => new_owner::transfer(cx, &account.email).await,
         Action::SetPolicy(policy) => ownership::set_policy(cx, policy).await,
         Action::EraseMessage(asked) => takedown::erase_message(cx, asked).await,
         Action::EraseImage(asked) => takedown::erase_image(cx, asked).await,
@@ -302,6 +303,9 @@ async fn dispatch(cx: &Context<'_>, action: Action) -> Reply {
         Action::ShowUser(asked) => moderation::show_user(cx, asked.user_id),
         Action::InviteModerator(_) => staff::invite(cx).await,
         Action::RevokeInvitation(asked) => staff::revoke(cx, &asked.id).await,
+        Action::AcceptInvitation(asked) if invitations::address_in(&asked.token).is_some() => {
+            new_owner::accept(cx, &asked.token).await
+        }
         Action::AcceptInvitation(asked) => staff::accept(cx, &asked.token).await,
         Action::TryText(asked) => ownership::try_text(cx, asked),
         Action::PreviewRetention(asked) => retention::preview(cx, asked).await,

@@ -1,17 +1,15 @@
-//! How people get a role in a site, and lose it. Anybody can register any address, so a role needs a confirmed one, or an invitation.
+//! How people become moderators of a site, and how a role ends. Anybody can register any address, so a role needs a confirmed one, or an invitation.
 
 use data_encoding::HEXLOWER;
+use loop_atomjump::normalize;
 use loop_hub_gateway::SiteError;
 use loop_proto::{sites::Scope, v1};
-use loop_raft_store::machine::{
-    HubState,
-    sites::{Entry, Key, Kind, SiteRole, Value},
-};
-use sha2::{Digest, Sha256};
+use loop_raft_store::machine::sites::{Entry, SiteRole, Value};
 
 use super::{
     context::{Context, Reply},
-    ownership::{account_of, log_in_first, shown, update},
+    invitations::{self, NO_INVITATION, find, id_of},
+    ownership::{log_in_first, shown, update},
 };
 use crate::{
     calls::not_changed,
@@ -19,10 +17,6 @@ use crate::{
 };
 
 const MODERATORS_MAX: usize = 50;
-const INVITATION_S: u64 = 7 * 86_400;
-const NO_INVITATION: SiteError = SiteError::NotFound(
-    "this invitation has been used or revoked, or is too old: ask the site's owner for a new one",
-);
 
 fn appoint(site: &mut v1::SiteRecord, user: u32) -> Result<(), SiteError> {
     if SiteRole::of(site, user) == SiteRole::Visitor {
@@ -34,14 +28,14 @@ fn appoint(site: &mut v1::SiteRecord, user: u32) -> Result<(), SiteError> {
     Ok(())
 }
 
-/// Without mail no address can be confirmed, and programs of earlier releases know no invitations. There the reply marks the account.
 pub(super) async fn add_moderator(cx: &Context<'_>, email: &str) -> Reply {
     let edit = |site: &mut v1::SiteRecord| {
-        let account = account_of(cx, email)?;
-        if cx.calls.sends_mail
-            && !account.is_confirmed
-            && SiteRole::of(site, account.user) == SiteRole::Visitor
-        {
+        let account = normalize::address(email)
+            .and_then(|address| cx.read(|state| state.accounts().get(&address).cloned()))
+            .ok_or(SiteError::NotFound(
+                "there is no account with that address: send your colleague an invitation link instead",
+            ))?;
+        if !account.is_confirmed && SiteRole::of(site, account.user) == SiteRole::Visitor {
             return Err(SiteError::Conflict(
                 "this account has not confirmed its address, so it may be a stranger's: send your colleague an invitation link instead"
                     .to_owned(),
@@ -73,58 +67,20 @@ pub(super) async fn remove_moderator(cx: &Context<'_>, user: u32) -> Reply {
     Ok(reply)
 }
 
-pub(super) async fn transfer(cx: &Context<'_>, email: &str) -> Reply {
-    let ((scope, before), account) = (cx.require_site(SiteRole::Operator)?, account_of(cx, email)?);
-    if account.user != before.owner {
-        end_role(cx, scope, before.owner).await?;
-    }
-    let edit = |site: &mut v1::SiteRecord| {
-        // They would go on sending private messages to whomever the owner before has chosen.
-        site.webhooks.retain(|_| site.owner == account.user);
-        site.owner = account.user;
-        site.moderators.retain(|user| *user != account.user);
-        Ok(account.email)
-    };
-    update(cx, (SiteRole::Operator, "transfer"), edit).await
-}
-
 /// Ends all that has come with a role.
-async fn end_role(cx: &Context<'_>, site: Scope, user: u32) -> Result<(), SiteError> {
+pub(super) async fn end_role(cx: &Context<'_>, site: Scope, user: u32) -> Result<(), SiteError> {
     sweep::entries(&cx.calls.log, Removal::Role { user, site }).await.map_err(|error| not_changed(&error))?;
     rows::end_subscriptions(cx.calls, user, |state, forum| state.sites().of_forum(forum) == Some(site))
         .await?;
     cx.catch_up().await
 }
 
-/// Hubs store only a hash of the token.
-fn id_of(token: &str) -> [u8; 16] {
-    *Sha256::digest(token.trim()).first_chunk().expect("SHA-256 has 32 bytes")
-}
-
 pub(super) async fn invite(cx: &Context<'_>) -> Reply {
     let ((scope, _), token) = (cx.require_site(SiteRole::Owner)?, HEXLOWER.encode(&cx.token_secret()));
-    let invitation = Value::Invitation(v1::StaffInvitation { user_id: cx.user().unwrap_or(0) });
-    let entry = Entry::new(scope, id_of(&token), invitation).until(cx.now.seconds() + INVITATION_S);
+    let entry = invitations::entry(cx, scope, &token, cx.user().unwrap_or(0));
     cx.change(scope, 0, [entry].into_iter().chain(cx.event(scope, "invite_moderator", "")), Vec::new())
         .await?;
-    Ok(with_invitation(cx, scope, token, shown(cx, scope, cx.role)?))
-}
-
-/// Adds an invitation's token and link to a reply.
-pub(super) fn with_invitation(
-    cx: &Context<'_>,
-    scope: Scope,
-    token: String,
-    reply: v1::SiteReply,
-) -> v1::SiteReply {
-    // Behind the `#`, the token is in no log.
-    let link = format!("{}/sites#join={}.{token}", cx.call.base_url, scope.site_id());
-    v1::SiteReply { token, link, ..reply }
-}
-
-fn find(state: &HubState, scope: Scope, id: [u8; 16], now_s: u64) -> Result<v1::SiteEntry, SiteError> {
-    let entry = state.sites().get(&Key { scope, kind: Kind::Invitation, id });
-    entry.filter(|entry| entry.expires_at_s > now_s).map(|entry| entry.to_wire()).ok_or(NO_INVITATION)
+    Ok(invitations::with_link(cx, &scope.site_id(), token, shown(cx, scope, cx.role)?))
 }
 
 pub(super) async fn revoke(cx: &Context<'_>, id: &str) -> Reply {
@@ -132,7 +88,7 @@ pub(super) async fn revoke(cx: &Context<'_>, id: &str) -> Reply {
     let id =
         HEXLOWER.decode(id.trim().as_bytes()).ok().and_then(|id| id.try_into().ok()).ok_or(NO_INVITATION)?;
     let invitation = cx.read(|state| find(state, scope, id, cx.now.seconds()))?;
-    cx.change(scope, 0, cx.event(scope, "revoke_invitation", ""), vec![invitation]).await?;
+    cx.change(scope, 0, cx.event(scope, "revoke_invitation", ""), vec![invitation.to_wire()]).await?;
     shown(cx, scope, cx.role)
 }
 
@@ -151,7 +107,7 @@ pub(super) async fn accept(cx: &Context<'_>, token: &str) -> Reply {
             "",
         ));
         // The version lets only one of two people through who follow the link at once.
-        cx.change(scope, before.version, store, vec![invitation]).await?;
+        cx.change(scope, before.version, store, vec![invitation.to_wire()]).await?;
     }
     shown(cx, scope, cx.role.max(SiteRole::Moderator))
 }

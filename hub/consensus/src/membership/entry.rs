@@ -148,7 +148,7 @@ impl Membership {
         let node = Some(self.group.own().clone());
         let (level, observer) = (self.config.known_level, self.config.observer);
         let request = v1::AddHubRequest { node, level, observer };
-        let request = authorized(tonic::Request::new(request), self.config.admin_token.as_ref());
+        let request = authorized(tonic::Request::new(request), Some(&self.config.admin_token));
         // This hub does not know yet whether the others look at its certificate.
         let channel = AttachSecret::new(self.config.group_secret.as_ref()).on(channel);
         AdminServiceClient::new(channel).add_hub(request).await.map(drop).map_err(|status| match status.code() {
@@ -241,7 +241,7 @@ impl Membership {
     async fn goes_on_without(&self, other: u64, known: u64) -> bool {
         let Some(channel) = self.group.channel(other) else { return false };
         let request = tonic::Request::new(v1::StatusRequest {});
-        let request = authorized(request, self.config.admin_token.as_ref());
+        let request = authorized(request, Some(&self.config.admin_token));
         let mut client = AdminServiceClient::new(channel);
         let Ok(Ok(status)) = timeout(ASK_WHETHER_OUT, client.status(request)).await else { return false };
         let status = status.into_inner();

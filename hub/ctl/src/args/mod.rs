@@ -63,7 +63,7 @@ pub struct Args {
         global = true
     )]
     pub hubs: Vec<String>,
-    /// The hubs' admin token, if they have one. From another machine, add the hubs' key: TOKEN.tls.0123…;
+    /// The hubs' admin token. From another machine, add the hubs' key: TOKEN.tls.0123…;
     /// this key is at the end of the file `join-string` in a hub's data folder. Better set in the
     /// environment, because `ps` shows command lines
     #[arg(
@@ -75,8 +75,8 @@ pub struct Args {
         global = true
     )]
     pub admin_token: Option<Secret>,
-    /// Data folder of a hub on this machine that is standalone, or has joined by a code. Its address and admin token
-    /// are read there [default without --hub and --admin-token: ./loop-hub-data, or /var/lib/loop-hub]
+    /// Data folder of a hub on this machine that keeps its admin token there. Its address and that token
+    /// are read from it [default without --hub and --admin-token: ./loop-hub-data, or /var/lib/loop-hub]
     #[arg(long, value_name = "DIR", env = "LOOP_HUBCTL_DATA_DIR", global = true)]
     pub data_dir: Option<PathBuf>,
     /// Send the admin token to hubs on other machines without TLS. Only for trusted networks

@@ -15,11 +15,11 @@ use super::invite::time;
 pub enum SiteCommand {
     /// List the sites
     List,
-    /// Create a site, and print its id and the line to embed
+    /// Create a site, and print its id, the line to embed, and a link for its owner
     Create {
         /// What visitors see as the chat's title
         name: String,
-        /// Address of the owner's account. An account is made by logging in once, at /sites
+        /// The owner's address, which needs no account. A confirmed account gets the site without a link
         #[arg(long, value_name = "EMAIL")]
         owner: String,
         /// A page that may embed the chat, such as https://example.org. May be repeated [default: all]
@@ -39,9 +39,9 @@ pub enum SiteCommand {
     Show(SiteId),
     /// Change a site's settings. Those that are not named stay
     Set(Box<SetSite>),
-    /// Give a site to another account
+    /// Take a site from its owner, and print a link for the new one. A confirmed account needs no link
     Transfer(SiteAccount),
-    /// Make an account a moderator. Where hubs send mail, its address must be confirmed
+    /// Make an account a moderator. Its address must be confirmed; others need `hubctl site invite`
     AddModerator(SiteAccount),
     /// Print a link that makes whoever follows it a moderator. It works once, within a week
     Invite(SiteId),

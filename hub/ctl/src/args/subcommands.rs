@@ -247,13 +247,13 @@ pub enum ForumCommand {
         #[arg(value_name = "REPLICAS", value_parser = clap::value_parser!(u32).range(0..=64))]
         replicas: u32,
     },
-    /// Set a forum's owner, who may change its password and title. By default, it is the author of the first
-    /// message, if that person has an account
+    /// Set a forum's owner, who may change its password and title. Unless their address is confirmed, this prints a
+    /// link with which they take the forum
     Owner {
         /// The forum, such as `12` or `f12`
         #[arg(value_name = "FORUM")]
         forum: ForumRef,
-        /// E-mail address of the owner's account
+        /// The owner's e-mail address
         #[arg(value_name = "EMAIL", required_unless_present = "nobody", value_parser = NonEmptyStringValueParser::new())]
         email: Option<String>,
         /// Remove the owner

@@ -22,7 +22,7 @@ use crate::{
     names::{Names, PeerRef},
     view::{
         BlockedView, ForumClosed, ForumView, ForumsView, GapView, Invited, Lacking, LossAccepted, Named,
-        OwnerChanged, PeerDetailsView, ReplicasChanged, WritersChanged, declined,
+        OwnerChanged, OwnerInvitation, PeerDetailsView, ReplicasChanged, WritersChanged, declined,
     },
 };
 
@@ -105,8 +105,10 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
             }
             ForumCommand::Owner { forum, email, .. } => {
                 let forum = forum.0.get();
-                self.admin.set_forum_owner(forum, email.as_deref().unwrap_or_default()).await?;
-                return self.print(&OwnerChanged { forum, owner: email.clone() });
+                let reply = self.admin.set_forum_owner(forum, email.as_deref().unwrap_or_default()).await?;
+                let invitation = OwnerInvitation::of(reply.link, reply.token);
+                let owner = email.clone().filter(|_| invitation.is_none());
+                return self.print(&OwnerChanged { forum, owner, invitation });
             }
             ForumCommand::ReadOnly { forum, off } => {
                 let (forum, read_only) = (forum.0.get(), !off);

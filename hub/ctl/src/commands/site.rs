@@ -81,6 +81,9 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
             }
         };
         let reply = self.ask_site(site, forum, action).await?;
+        if matches!(command, C::Invite(_)) {
+            return self.print(&SiteView::Invitation { link: reply.link });
+        }
         if matches!(command, C::Create { .. }) {
             self.warn_of_refusals().await?;
         }

@@ -17,7 +17,11 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
     pub(super) async fn show_site(&mut self, id: &str) -> Result<(), AdminError> {
         let site = self.site_info(id).await?;
         let all_settings = self.admin.settings(id, v1::Settings::default()).await?;
-        self.print(&SiteView::Site { site: Box::new(site), all_settings: all_settings.map(Box::new) })
+        self.print(&SiteView::Site {
+            site: Box::new(site),
+            all_settings: all_settings.map(Box::new),
+            invitation: None,
+        })
     }
 
     pub(super) async fn set_site(&mut self, set: SetSite) -> Result<(), AdminError> {

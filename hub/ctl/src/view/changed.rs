@@ -120,10 +120,15 @@ pub struct OwnerChanged {
     pub forum: u32,
     /// Unset: nobody's.
     pub owner: Option<String>,
+    #[serde(flatten)]
+    pub invitation: Option<super::OwnerInvitation>,
 }
 
 impl View for OwnerChanged {
     fn text_within(&self, _now_ms: u64, _width: Width) -> String {
+        if let Some(invitation) = &self.invitation {
+            return format!("f{} has no owner yet.\n{}", self.forum, invitation.text());
+        }
         match &self.owner {
             Some(owner) => format!("f{} is {owner}'s, who may change its password and title\n", self.forum),
             None => format!("f{} is nobody's\n", self.forum),

@@ -92,7 +92,7 @@ pub use reclaimed::ReclaimedView;
 pub(crate) use rotation::{RotationView, rotation_warning};
 pub use said::SaidView;
 pub use shape::View;
-pub use sites::{SiteList, SiteView};
+pub use sites::{OwnerInvitation, SiteList, SiteView};
 pub use storm::StormView;
 pub use tasks::TasksView;
 pub use top::TopView;

@@ -8,6 +8,28 @@ use super::{
     View, ago, dash,
 };
 
+/// The link with which a new owner takes a site or a forum.
+#[derive(Clone, Debug, Serialize)]
+pub struct OwnerInvitation {
+    link: String,
+    token: String,
+}
+
+impl OwnerInvitation {
+    /// Returns the invitation in a reply. There is none if the owner's address is confirmed.
+    pub fn of(link: String, token: String) -> Option<Self> {
+        (!link.is_empty()).then_some(Self { link, token })
+    }
+
+    pub(super) fn text(&self) -> String {
+        format!(
+            "{:14}{}\n\nGive this link to the owner, who takes over with it and chooses a password. It works once, within a week.\n",
+            "link",
+            clean(&self.link)
+        )
+    }
+}
+
 /// The result of a command that lists nothing.
 #[derive(Serialize)]
 #[serde(untagged)]
@@ -20,6 +42,9 @@ pub enum SiteView {
         /// Only `site show` and `site set` ask for these.
         #[serde(skip_serializing_if = "Option::is_none")]
         all_settings: Option<Box<v1::Settings>>,
+        /// Only `site create` and `site transfer` get this.
+        #[serde(flatten)]
+        invitation: Option<OwnerInvitation>,
     },
     /// What the operator allows.
     Policy(v1::SitePolicy),
@@ -37,12 +62,10 @@ pub enum SiteView {
 
 impl From<v1::SiteReply> for SiteView {
     fn from(mut reply: v1::SiteReply) -> Self {
-        if !reply.link.is_empty() {
-            return Self::Invitation { link: reply.link };
-        }
         reply.sites.pop().map_or(Self::Done { pending: reply.pending }, |site| Self::Site {
             site: Box::new(site),
             all_settings: None,
+            invitation: OwnerInvitation::of(reply.link, reply.token),
         })
     }
 }
@@ -75,16 +98,21 @@ impl View for SiteView {
                     false => ("chosen", "yes".to_owned()),
                 },
             ],
-            Self::Site { site, all_settings } => site_lines(site, all_settings.as_deref()),
+            Self::Site { site, all_settings, .. } => site_lines(site, all_settings.as_deref()),
         };
         // Not wrapped: the key and the line to embed are copied from here.
-        lines.iter().map(|(name, value)| format!("{name:14}{}\n", dash(&clean(value)))).collect()
+        let lines = lines.iter().map(|(name, value)| format!("{name:14}{}\n", dash(&clean(value))));
+        let invitation = if let Self::Site { invitation, .. } = self { invitation.as_ref() } else { None };
+        lines.chain(invitation.map(OwnerInvitation::text)).collect()
     }
 }
 
 fn site_lines<'a>(site: &'a v1::SiteInfo, all_settings: Option<&v1::Settings>) -> Vec<(&'a str, String)> {
     let settings = site.settings.clone().unwrap_or_default();
     let mut lines = vec![("id", site.id.clone()), ("name", settings.name)];
+    if site.staff.iter().all(|one| one.role != "owner") {
+        lines.push(("owner", "nobody yet".to_owned()));
+    }
     lines.extend(site.staff.iter().map(|one| {
         let doubt = if one.unconfirmed { " (address not confirmed)" } else { "" };
         (one.role.as_str(), format!("u{} {}{doubt}", one.user_id, one.email))

@@ -31,13 +31,7 @@ use http::{
     request::Parts,
 };
 use hyper::body::Incoming;
-use loop_net::{
-    admin_token::SCHEME,
-    places::Places,
-    proxies::TrustedProxies,
-    secret::Secret,
-    tls::{GroupKey, is_this_machine},
-};
+use loop_net::{admin_token::SCHEME, places::Places, proxies::TrustedProxies, secret::Secret, tls::GroupKey};
 use loop_proto::{
     ids::ForumKey,
     php_params::{Limits, Params},
@@ -86,9 +80,6 @@ static SCRIPT: LazyLock<String> =
 const ERASURE_SCRIPT: &[u8] = include_bytes!("../../../web/dashboard/erasure.js");
 const FAVICON: &[u8] = include_bytes!("../../../web/favicon.svg");
 
-/// For whoever has logged in.
-const LOG_OUT: &str = r#"<form method="post" action="logout"><button>Log out</button></form>"#;
-
 /// The pages run a script of ours, ask this hub alone, and are nobody's to show in a frame.
 const POLICY: HeaderValue = HeaderValue::from_static(
     "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; \
@@ -103,8 +94,7 @@ pub struct Dashboard {
     desk: Arc<dyn Desk>,
     env: Arc<dyn Environment>,
     proxies: TrustedProxies,
-    /// `None`: operators have no token to show, and this machine alone is served.
-    door: Option<Door>,
+    door: Door,
     newest: Arc<Newest>,
     recorder: Arc<Recorder>,
     /// For pages that stay open.
@@ -117,17 +107,17 @@ pub struct Dashboard {
 }
 
 impl Dashboard {
-    /// Of what `desk` tells. `proxies` are believed for whom they ask. `token`: what operators show, if they have
-    /// one; else this machine alone is served. Pages that stay open are sent what happens until `down`.
+    /// Of what `desk` tells. `proxies` are believed for whom they ask. `token`: what operators show.
+    /// Pages that stay open are sent what happens until `down`.
     pub fn new(
         desk: Arc<dyn Desk>,
         env: Arc<dyn Environment>,
         proxies: TrustedProxies,
-        token: Option<Secret>,
+        token: Secret,
         down: CancellationToken,
     ) -> Self {
         let bodies = Bodies::new(FORM_BYTES_MAX, FORMS_BYTES_MAX, FORM_WITHIN, &env.refusals());
-        let (door, places) = (token.map(Door::new), Places::new(OPEN_PAGES_MAX, OPEN_PAGES_MAX));
+        let (door, places) = (Door::new(token), Places::new(OPEN_PAGES_MAX, OPEN_PAGES_MAX));
         let recorder = Arc::new(Recorder::default());
         let newest = Arc::new(Newest::new(recorder.clone()));
         Self {
@@ -180,8 +170,7 @@ impl Dashboard {
         let path = parts.uri.path();
         // Whoever is to log in sees these.
         match path {
-            "/login" if self.door.is_some() => return login(StatusCode::OK, ""),
-            "/login" => return answer::redirect("./#"),
+            "/login" => return login(StatusCode::OK, ""),
             "/login.js" => {
                 return assets::asset(path, Bytes::from_static(LOGIN_SCRIPT)).answer(&parts.headers);
             }
@@ -195,10 +184,7 @@ impl Dashboard {
             return refusal;
         }
         match path {
-            "/" => {
-                let log_out = if self.door.is_some() { LOG_OUT } else { "" };
-                page(StatusCode::OK, PAGE.replace("{{log_out}}", log_out))
-            }
+            "/" => page(StatusCode::OK, PAGE),
             "/script.js" => assets::asset(path, Bytes::from_static(SCRIPT.as_bytes())).answer(&parts.headers),
             "/erasure.js" => assets::asset(path, Bytes::from_static(ERASURE_SCRIPT)).answer(&parts.headers),
             "/api/summary" => answer::json(StatusCode::OK, self.newest.get(&*self.desk).await),
@@ -312,7 +298,7 @@ impl Dashboard {
 
     /// Returns the logins of the browser that asks, unless they have ended.
     fn logins(&self, parts: &Parts) -> Vec<(Login, u64)> {
-        let all = self.door.iter().flat_map(|door| door.logins(&parts.headers, self.env.unix_seconds()));
+        let all = self.door.logins(&parts.headers, self.env.unix_seconds()).into_iter();
         all.filter(|(login, _)| !has_ended(&*self.desk, *login)).collect()
     }
 
@@ -321,20 +307,13 @@ impl Dashboard {
         if !self.logins(parts).is_empty() {
             return None;
         }
-        let has_token = self.door.is_some();
         match self.desk.admits(parts) {
-            // Another site may call this machine by a name of its own, and then its pages could read what is told here.
-            Ok(()) if has_token || is_this_machine(authority(parts)) => None,
-            Ok(()) => Some(answer::sentence(
-                StatusCode::FORBIDDEN,
-                "without an admin token this is told to who asks for http://127.0.0.1 or http://localhost, with the port",
-            )),
+            Ok(()) => None,
             Err(NoOperator::TooManyTries(seconds)) => Some(too_many_tries(seconds)),
-            Err(NoOperator::Stranger(_)) if has_token && parts.uri.path().starts_with("/api/") => {
+            Err(NoOperator::Stranger) if parts.uri.path().starts_with("/api/") => {
                 Some(answer::sentence(StatusCode::UNAUTHORIZED, LOG_IN))
             }
-            Err(NoOperator::Stranger(_)) if has_token => Some(login(StatusCode::UNAUTHORIZED, "")),
-            Err(NoOperator::Stranger(why)) => Some(answer::sentence(StatusCode::FORBIDDEN, why)),
+            Err(NoOperator::Stranger) => Some(login(StatusCode::UNAUTHORIZED, "")),
         }
     }
 
@@ -349,19 +328,17 @@ impl Dashboard {
         let typed = form.text("token").unwrap_or_default();
         // It may have been copied with the hubs' key behind it, as hubctl takes it.
         let token = GroupKey::split(typed.trim()).map_or("", |(token, _)| token);
-        match (self.admits_with(parts, token), &self.door) {
-            (Ok(()), Some(door)) => self.let_in(door, parts),
-            (Err(NoOperator::TooManyTries(seconds)), _) => too_many_tries(seconds),
-            (Ok(()), None) | (Err(NoOperator::Stranger(_)), _) => {
-                login(StatusCode::UNAUTHORIZED, WRONG_TOKEN)
-            }
+        match self.admits_with(parts, token) {
+            Ok(()) => self.let_in(parts),
+            Err(NoOperator::TooManyTries(seconds)) => too_many_tries(seconds),
+            Err(NoOperator::Stranger) => login(StatusCode::UNAUTHORIZED, WRONG_TOKEN),
         }
     }
 
     fn log_in_by_link(&self, parts: &Parts, code: &str) -> Answer {
-        let (Some(door), Some(service)) = (&self.door, self.desk.setup()) else { return go_home([]) };
+        let Some(service) = self.desk.setup() else { return go_home([]) };
         let reason = match service.redeem_login_link(code) {
-            Ok(()) => return self.let_in(door, parts),
+            Ok(()) => return self.let_in(parts),
             Err(_) if !self.logins(parts).is_empty() => return go_home([]),
             Err(LinkError::Used) => "This login link has already been used.",
             Err(LinkError::Expired) => "This login link has expired.",
@@ -370,8 +347,8 @@ impl Dashboard {
         login(StatusCode::UNAUTHORIZED, &format!("{reason} Run <code>hubctl dashboard</code> for a new one."))
     }
 
-    fn let_in(&self, door: &Door, parts: &Parts) -> Answer {
-        go_home([door.cookie(
+    fn let_in(&self, parts: &Parts) -> Answer {
+        go_home([self.door.cookie(
             self.desk.setup().map(|setup| setup.begin_login()).unwrap_or_default(),
             authority(parts),
             self.env.unix_seconds(),
@@ -382,7 +359,7 @@ impl Dashboard {
     /// Whether whoever sends this request would be an operator if they showed the token with it, as programs do.
     fn admits_with(&self, parts: &Parts, token: &str) -> Result<(), NoOperator> {
         let Ok(shown) = HeaderValue::from_str(&format!("{SCHEME}{token}")) else {
-            return Err(NoOperator::Stranger(WRONG_TOKEN.to_owned()));
+            return Err(NoOperator::Stranger);
         };
         let mut request = parts.clone();
         request.headers.insert(AUTHORIZATION, shown);
@@ -395,9 +372,7 @@ impl Dashboard {
                 .await;
         }
         let now = self.env.unix_seconds();
-        let forgotten =
-            |door: &Door| door.forget(&parts.headers, now, base_url::is_https(parts, &self.proxies));
-        go_home(self.door.as_ref().map(forgotten).unwrap_or_default())
+        go_home(self.door.forget(&parts.headers, now, base_url::is_https(parts, &self.proxies)))
     }
 
     async fn forums(&self, parts: &Parts) -> Answer {

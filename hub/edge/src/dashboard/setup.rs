@@ -121,7 +121,7 @@ async fn create_site(setup: &dyn Setup, form: SiteForm) -> Result<Value, Status>
         desk: form.desk,
     };
     let created = setup.create_site(site).await?;
-    Ok(json!({ "site": view::site(&created.site), "password": created.password }))
+    Ok(json!({ "site": view::site(&created.site), "password": created.password, "link": created.link }))
 }
 
 async fn invite(setup: &dyn Setup, form: InviteForm) -> Result<Value, Status> {

@@ -87,7 +87,7 @@ pub fn site(info: &v1::SiteInfo) -> Value {
         "id": info.id,
         "name": info.settings.as_ref().map(|settings| &settings.name),
         "desk": info.desk,
-        "owner": info.staff.first().map(|owner| &owner.email),
+        "owner": info.staff.iter().find(|member| member.role == "owner").map(|owner| &owner.email),
         "forums": info.forums,
         "confined": info.confinement.is_some_and(|set| set.confined),
         "mail": info.support.as_ref().is_some_and(|support| support.mail),

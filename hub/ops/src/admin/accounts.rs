@@ -11,6 +11,7 @@ use super::{
     changes::{forum_id, fresh, known, propose},
     context::AdminContext,
     refusal::{Asked, refusal},
+    sites,
 };
 
 /// How long a change may take that a peer executes: a query for rows, two commits, a round trip to the peer and a lost packet.
@@ -27,12 +28,20 @@ pub(super) async fn forum_owner(
             "this forum belongs to its site's owner: see `hubctl site transfer`",
         ));
     }
-    let owner = if request.email.is_empty() { 0 } else { user(cx, &request.email)? };
-    let change = v1::ChangeForum { forum_id: forum.get(), owner: Some(owner), ..Default::default() };
-    propose(cx, cx.log.new_request(), command::Body::ChangeForum(change), Asked::Account, Some(forum))
-        .await?;
-    tracing::info!(%forum, owner, "an operator has said whose a forum is");
-    Ok(v1::ChangeForumOwnerReply {})
+    if request.email.is_empty() {
+        let change = v1::ChangeForum { forum_id: forum.get(), owner: Some(0), ..Default::default() };
+        propose(cx, cx.log.new_request(), command::Body::ChangeForum(change), Asked::Account, Some(forum))
+            .await?;
+        tracing::info!(%forum, "an operator has removed a forum's owner");
+        return Ok(v1::ChangeForumOwnerReply::default());
+    }
+
+    known(cx, forum)?;
+    let site = cx.log.read(|state| state.forum(forum).map(|forum| forum.key.to_hex())).unwrap_or_default();
+    let action = Some(v1::site_request::Action::Transfer(v1::AccountAddress { email: request.email }));
+    let reply = sites::manage(cx, v1::SiteRequest { site, action, ..Default::default() }).await?;
+    tracing::info!(%forum, "an operator has named a forum's owner");
+    Ok(v1::ChangeForumOwnerReply { link: reply.link, token: reply.token })
 }
 
 pub(super) async fn forum_writers(

@@ -27,7 +27,7 @@ impl Desk for OperatorsDesk {
         let shown = MetadataMap::from_headers(request.headers.clone());
         let call = Request::from_parts(shown, request.extensions.clone(), ());
         self.cx.guard.check(&call).map_err(|refused| match refused {
-            Refused::Stranger(status) => NoOperator::Stranger(status.message().to_owned()),
+            Refused::Stranger(_) => NoOperator::Stranger,
             Refused::TooManyTries(seconds) => NoOperator::TooManyTries(seconds),
         })
     }

@@ -1,4 +1,4 @@
-//! Who may call the AdminService: whoever shows the admin token or, where none is set, whoever is on this machine.
+//! Who may call the AdminService: whoever shows the admin token.
 //!
 //! Owns how often a token may be tried, on whichever port and in whichever way it is shown. Never logs or returns one.
 
@@ -7,7 +7,7 @@ use std::{collections::VecDeque, net::IpAddr, sync::Arc, time::Duration};
 use loop_net::{
     admin_token::{HEADER, SCHEME},
     buckets::{Buckets, Pace, seconds},
-    callers::{Fingerprint, Origin, network},
+    callers::{Fingerprint, network},
     forwarded,
     proxies::TrustedProxies,
     secret::Secret,
@@ -27,8 +27,8 @@ const ADDRESSES_MAX: usize = 4096;
 const WRONG_MAX: usize = 256;
 
 /// Where operators find the token.
-const WHERE: &str = "the hubs' configuration has it as `admin-token`, and `make run` keeps it in data/admin-token. On a standalone \
-    server's machine, hubctl finds it with sudo or --data-dir";
+const WHERE: &str = "the hubs' configuration has it as `admin-token`, and `make run` keeps it in data/admin-token. A hub \
+    that was given none has it in its data folder, where hubctl finds it with sudo or --data-dir";
 
 /// Lets operators through. Cheap to clone: all clones count tries together.
 #[derive(Clone)]
@@ -38,7 +38,7 @@ pub struct Guard {
 }
 
 struct Gate {
-    token: Option<Fingerprint>,
+    token: Fingerprint,
     proxies: TrustedProxies,
     tries: Buckets<IpAddr>,
     /// What wrong tokens hash to, the oldest first.
@@ -66,9 +66,9 @@ impl From<Refused> for Status {
 }
 
 impl Guard {
-    /// Asks for `token`, or for callers on this machine. `proxies` are believed for whom they ask.
-    pub fn new(token: Option<&Secret>, proxies: TrustedProxies) -> Self {
-        let (token, tries) = (token.map(Fingerprint::of), Buckets::new(ADDRESSES_MAX));
+    /// Asks for `token`. `proxies` are believed for whom they ask.
+    pub fn new(token: &Secret, proxies: TrustedProxies) -> Self {
+        let (token, tries) = (Fingerprint::of(token), Buckets::new(ADDRESSES_MAX));
         let gate = Arc::new(Gate { token, proxies, tries, wrong: Mutex::default() });
         Self { gate, login_links: Arc::default() }
     }
@@ -86,10 +86,7 @@ impl Guard {
 
     /// Whether whoever calls is an operator; else why not.
     pub fn check(&self, request: &Request<()>) -> Result<(), Refused> {
-        match &self.gate.token {
-            Some(token) => self.gate.check_token(token, request),
-            None => check_origin(request).map_err(Refused::Stranger),
-        }
+        self.gate.check_token(request)
     }
 }
 
@@ -101,7 +98,7 @@ impl Interceptor for Guard {
 }
 
 impl Gate {
-    fn check_token(&self, token: &Fingerprint, request: &Request<()>) -> Result<(), Refused> {
+    fn check_token(&self, request: &Request<()>) -> Result<(), Refused> {
         let shown = request.metadata().get(HEADER).ok_or_else(|| {
             Refused::Stranger(Status::unauthenticated(format!(
                 "this hub asks operators for its admin token: give it with --admin-token or LOOP_HUBCTL_ADMIN_TOKEN \
@@ -120,7 +117,7 @@ impl Gate {
         let from = forwarded::address(request.metadata().as_ref(), request.extensions(), &self.proxies);
         let tries = [(network(from), TRIES)];
         self.tries.look(1, &tries).map_err(|wait| Refused::TooManyTries(seconds(wait)))?;
-        if token.matches(shown) {
+        if self.token.matches(shown) {
             return Ok(());
         }
         // Others may have guessed from there in this moment: then it is the next guess that is refused.
@@ -134,20 +131,6 @@ impl Gate {
     }
 }
 
-fn check_origin(request: &Request<()>) -> Result<(), Status> {
-    Err(Status::permission_denied(match Origin::of(request) {
-        Origin::Loopback => return Ok(()),
-        Origin::Elsewhere => {
-            "without an admin token a hub serves operators from its own machine only: run hubctl there, or start \
-             all hubs with --admin-token and give it to hubctl too"
-        }
-        Origin::Proxy => {
-            "this call came through a proxy, so it may be anybody's: start all hubs with --admin-token and give it \
-             to hubctl too"
-        }
-    }))
-}
-
 #[cfg(test)]
 mod tests {
     use std::net::SocketAddr;
@@ -155,10 +138,7 @@ mod tests {
     use tonic::{Code, metadata::MetadataValue};
 
     use super::*;
-    use loop_net::{
-        admin_token::authorized,
-        callers::{CameFrom, PROXY_HEADERS},
-    };
+    use loop_net::{admin_token::authorized, callers::CameFrom};
 
     const TOKEN: &str = "correct horse battery";
 
@@ -172,12 +152,8 @@ mod tests {
         request
     }
 
-    fn open() -> Guard {
-        Guard::new(None, TrustedProxies::default())
-    }
-
     fn asking() -> Guard {
-        Guard::new(Some(&secret(TOKEN)), TrustedProxies::default())
+        Guard::new(&secret(TOKEN), TrustedProxies::default())
     }
 
     fn refused(guard: &Guard, request: &Request<()>) -> Option<Status> {
@@ -186,34 +162,6 @@ mod tests {
 
     fn code(guard: &Guard, request: &Request<()>) -> Code {
         refused(guard, request).map_or(Code::Ok, |status| status.code())
-    }
-
-    #[test]
-    fn without_a_token_only_this_machine_is_served() {
-        let guard = open();
-        for addr in ["127.0.0.1:5", "127.8.8.8:5", "[::1]:5", "[::ffff:127.0.0.1]:5"] {
-            assert_eq!(code(&guard, &from(addr)), Code::Ok, "{addr}");
-        }
-        for addr in ["10.0.0.1:5", "192.0.2.7:5", "[2001:db8::1]:5", "[::ffff:10.0.0.1]:5", "0.0.0.0:5"] {
-            let refused = refused(&guard, &from(addr)).unwrap();
-            assert_eq!(refused.code(), Code::PermissionDenied, "{addr}");
-            assert!(refused.message().contains("--admin-token"), "{}", refused.message());
-        }
-        assert_eq!(
-            code(&guard, &Request::new(())),
-            Code::PermissionDenied,
-            "nobody knows where it comes from"
-        );
-    }
-
-    #[test]
-    fn a_proxy_on_this_machine_opens_no_door() {
-        let guard = open();
-        for header in PROXY_HEADERS {
-            let mut request = from("127.0.0.1:5");
-            request.metadata_mut().insert(header, MetadataValue::from_static("203.0.113.9"));
-            assert_eq!(code(&guard, &request), Code::PermissionDenied, "{header}");
-        }
     }
 
     // Shows fugitive 52.

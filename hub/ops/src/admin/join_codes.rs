@@ -46,11 +46,6 @@ pub(super) async fn make_for_hub(cx: &AdminContext, valid_ms: u64) -> Result<v1:
             "a code for a hub is valid for an hour at most, because it yields the group's secrets",
         ));
     }
-    if cx.config.admin_token.is_none() {
-        return Err(Status::failed_precondition(
-            "new hubs are admitted by the admin token: start all hubs with the same --admin-token",
-        ));
-    }
     let hash = hash_of_hub_token(code.hub_token().as_bytes()).unwrap_or_default();
     let node_id_min = cx.mesh.group.all().iter().map(|hub| hub.node_id).max().unwrap_or(0).saturating_add(1);
     let make = v1::MakeHubCode { code: hash.to_vec().into(), valid_ms, node_id_min };

@@ -36,7 +36,7 @@ where
     let Some((leader, channel)) = channel else {
         return Err(nobody_leads(cx, "no hub leads at the moment: ask again"));
     };
-    let mut request = authorized(Request::new(message), cx.config.admin_token.as_ref());
+    let mut request = authorized(Request::new(message), Some(&cx.config.admin_token));
     request.metadata_mut().insert(FORWARDED_ONCE, MetadataValue::from_static("1"));
     match timeout(ASK_WITHIN, ask(AdminServiceClient::new(channel), request)).await {
         Ok(Ok(reply)) => Ok(reply.into_inner()),

@@ -11,7 +11,7 @@ use loop_proto::{
 };
 use loop_raft_store::machine::HubState;
 use tokio::time::Instant;
-use tonic::{Code, Request, Status};
+use tonic::{Request, Status};
 
 use super::{
     accounts, archive, backups, bounds,
@@ -179,23 +179,23 @@ async fn change_archive(cx: &AdminContext, action: archive_request::Action) -> R
 
 async fn create_site_and_owner(cx: &AdminContext, site: v1::CreateSite) -> Result<NewSite, Status> {
     let owner = accounts::address(&site.owner_email)?;
+    let request = v1::SiteRequest { action: Some(site_request::Action::Create(site)), ..Default::default() };
+    let mut made = sites::manage(cx, request).await?;
+    let site = made.sites.pop().ok_or_else(|| Status::internal("the reply lacks the new site"))?;
 
-    // The first attempt checks the settings, so a mistake in them leaves no account behind.
-    match create_site(cx, site.clone()).await {
-        Err(refusal) if refusal.code() == Code::NotFound => {}
-        outcome => return outcome.map(|site| NewSite { site, password: None }),
+    // If the account cannot be created now, the link still lets the owner in.
+    if cx.log.read(|state| state.accounts().get(&owner).is_none())
+        && let Some(taken) = create_owner(cx, site.id.clone(), made.token).await
+    {
+        return Ok(taken);
     }
-
-    let created = cx.chat.create_account(owner, Instant::now() + ACCOUNT_CREATED_WITHIN).await;
-    let password = created.map_err(|error| Status::unavailable(error.to_string()))?;
-    Ok(NewSite { site: create_site(cx, site).await?, password: Some(password) })
+    Ok(NewSite { site, password: None, link: Some(made.link).filter(|link| !link.is_empty()) })
 }
 
-async fn create_site(cx: &AdminContext, site: v1::CreateSite) -> Result<v1::SiteInfo, Status> {
-    let request = v1::SiteRequest { action: Some(site_request::Action::Create(site)), ..Default::default() };
-    sites::manage(cx, request)
-        .await?
-        .sites
-        .pop()
-        .ok_or_else(|| Status::internal("the reply lacks the new site"))
+/// Accepts the owner's invitation for them, with a new account that has a random password.
+async fn create_owner(cx: &AdminContext, site: String, token: String) -> Option<NewSite> {
+    let (password, _) = cx.chat.new_password().await.ok()?;
+    let asked = v1::AcceptInvitation { token, password: password.clone(), replace_account: false };
+    let accepted = cx.chat.accept_invitation(site, asked, Instant::now() + ACCOUNT_CREATED_WITHIN).await;
+    Some(NewSite { site: accepted.ok()?.sites.pop()?, password: Some(password), link: None })
 }

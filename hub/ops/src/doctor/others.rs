@@ -80,7 +80,7 @@ impl Caller<'_> {
     async fn members(&self, config: &ConsensusConfig, ops_listen: SocketAddr) -> Option<Vec<(u64, String)>> {
         let at = ops_listen.to_string();
         let channel = channel::connect_lazy(self.secure.as_ref().unwrap_or(self.plain), &at).ok()?;
-        let request = authorized(Request::new(v1::StatusRequest {}), config.admin_token.as_ref());
+        let request = authorized(Request::new(v1::StatusRequest {}), Some(&config.admin_token));
         let mut hub = AdminServiceClient::new(channel);
         let status = timeout(ANSWERS_WITHIN, hub.status(request)).await.ok()?.ok()?.into_inner();
         let nodes = status.hubs.into_iter().filter_map(|hub| hub.node);

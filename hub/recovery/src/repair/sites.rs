@@ -88,7 +88,7 @@ pub fn align(
     if ownerless > 0 {
         report.lost(format!(
             "the accounts of the owners of {ownerless} sites. Restore a backup that has them. \
-             Without one, let them log in again, and run `hubctl site transfer`"
+             Without one, run `hubctl site transfer`, and give them its link"
         ));
     }
     close_unknown(state, &known, outside, report)

@@ -103,7 +103,7 @@ impl Install<'_> {
         options.standalone = Some(true);
         options.await_restore = None;
         if options.admin_token.is_none() {
-            options.admin_token = self.config.hub.admin_token.as_ref().map(|token| token.expose().to_owned());
+            options.admin_token = Some(self.config.hub.admin_token.expose().to_owned());
         }
         private_file::replace(
             &self.new.join(GROUP_FILE),

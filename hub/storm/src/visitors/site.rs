@@ -31,19 +31,19 @@ impl Site {
         let login = owner.call("login", Some(json!({"email": OWNER, "password": target.secret()}))).await;
         login.with_context(|| format!("no account could be made at {} (see --url)", target.url()))?;
 
-        let create = v1::CreateSite {
-            name: "loop-storm".to_owned(),
-            owner_email: OWNER.to_owned(),
-            ..Default::default()
-        };
-        let site = match ask(admin, "", Action::Create(create)).await {
-            Err(AdminError::NotFound(_)) => {
-                let erased = owner.call("site", Some(json!({"action": {"erase_self": {}}}))).await;
-                let left = erased.map_or(format!("; the account {OWNER} is left there"), |_| String::new());
-                bail!("{} is another server than that of the admin token: check --url{left}", target.url());
-            }
-            reply => reply?.sites.pop().context("the hub has made no site")?,
-        };
+        if let Err(AdminError::NotFound(_)) = admin.account(OWNER, 0, false).await {
+            let erased = owner.call("site", Some(json!({"action": {"erase_self": {}}}))).await;
+            let left = erased.map_or(format!("; the account {OWNER} is left there"), |_| String::new());
+            bail!("{} is another server than that of the admin token: check --url{left}", target.url());
+        }
+
+        let create =
+            v1::CreateSite { name: OWNER.to_owned(), owner_email: OWNER.to_owned(), ..Default::default() };
+        let mut made = ask(admin, "", Action::Create(create)).await?;
+        let site = made.sites.pop().context("the hub has made no site")?;
+        let accept = json!({"site": site.id, "action": {"accept_invitation": {"token": made.token}}});
+        owner.call("site", Some(accept)).await.context("the account could not take its site")?;
+
         // The budget for newcomers would hold back the writers' first messages.
         let settings = v1::SettingsChange { allow_floods: Some(true), ..Default::default() };
         ask(admin, &site.id, Action::ChangeSettings(settings)).await?;
@@ -88,12 +88,19 @@ pub(super) async fn remove(admin: &Admin) -> Result<bool, AdminError> {
 
 async fn sites_of(admin: &Admin, owner: u32) -> Result<Vec<String>, AdminError> {
     let is_owner = |member: &v1::StaffMember| member.user_id == owner && member.role == "owner";
+    // A storm may have ended before its account took the site.
+    let is_untaken = |site: &v1::SiteInfo| {
+        site.staff.is_empty() && site.settings.as_ref().is_some_and(|settings| settings.name == OWNER)
+    };
     let (mut owned, mut offset) = (Vec::new(), 0);
     loop {
         let page = ask(admin, "", Action::ListSites(v1::ListPage { offset })).await?;
         offset += page.sites.len() as u32;
         owned.extend(
-            page.sites.into_iter().filter(|site| site.staff.iter().any(is_owner)).map(|site| site.id),
+            page.sites
+                .into_iter()
+                .filter(|site| site.staff.iter().any(is_owner) || is_untaken(site))
+                .map(|site| site.id),
         );
         if !page.more {
             return Ok(owned);

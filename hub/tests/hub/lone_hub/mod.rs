@@ -34,6 +34,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use tonic::{Request, Status, transport::Channel};
 
 pub const TOKEN: &str = "a-token-for-volunteers";
+pub const ADMIN_TOKEN: &str = "0123456789-operators";
 /// As hubs have it by default.
 const HEARTBEAT: Duration = Duration::from_millis(250);
 /// More than anything here takes, on a machine that does other things too.
@@ -88,7 +89,6 @@ impl LoneHub {
 
     async fn begin(options: Options, dir: &Path, env: Environment) -> Self {
         let (http, grpc, ops) = (free_port().await, free_port().await, free_port().await);
-        let token = options.admin_token.clone();
         let options = options.or(Options {
             node_id: Some(1),
             data_dir: Some(dir.to_owned()),
@@ -97,6 +97,7 @@ impl LoneHub {
             ops_listen: Some(ops),
             bootstrap: Some(true),
             join_token: Some(TOKEN.into()),
+            admin_token: Some(ADMIN_TOKEN.into()),
             // What is to be told after that time is to be told in a test.
             peer_grace_s: Some(1),
             // A volunteer does not connect again, so a stall of the machine must not look like its silence.
@@ -105,11 +106,7 @@ impl LoneHub {
         });
         let shutdown = CancellationToken::new();
         let config = HubConfig::try_from(options).unwrap();
-        let admin = Admin::new(&[grpc.to_string()], WITHIN).unwrap();
-        let admin = match token {
-            Some(token) => admin.with_token(token.into()).unwrap(),
-            None => admin,
-        };
+        let admin = admin_at(grpc);
         let life = tokio::spawn(run::run(config, env, metrics(), shutdown.clone()));
         Self { http, grpc, ops, admin, shutdown: shutdown.drop_guard(), life }
     }
@@ -167,7 +164,12 @@ pub fn hello(forum: &str, number: u32) -> String {
 
 /// Resolves when a hub answers there, which it does once its data is open.
 pub async fn listening(grpc: SocketAddr) {
-    answering(&Admin::new(&[grpc.to_string()], WITHIN).unwrap()).await;
+    answering(&admin_at(grpc)).await;
+}
+
+/// Returns an operator's client for the hub at this address.
+pub fn admin_at(addr: SocketAddr) -> Admin {
+    Admin::new(&[addr.to_string()], WITHIN).unwrap().with_token(ADMIN_TOKEN.to_owned().into()).unwrap()
 }
 
 async fn answering(admin: &Admin) {

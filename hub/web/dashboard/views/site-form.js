@@ -1,4 +1,4 @@
-// Creates a site, and shows its owner's password and its snippet.
+// Creates a site, and shows its owner's password or link, and its snippet.
 import { h, inputById } from '../../chat/view/dom.js';
 import { order } from '../api.js';
 import { remember } from '../memory.js';
@@ -43,8 +43,8 @@ function logInLink(address, credentials) {
 onSubmit('site-form', async (form) => {
   const owner = inputById('site-owner').value.trim();
   const website = inputById('site-origin').value.trim();
-  /** @type {{ site: Site, password: string | null }} */
-  const { site, password } = await order('api/site', {
+  /** @type {{ site: Site, password: string | null, link: string | null }} */
+  const { site, password, link } = await order('api/site', {
     name: inputById('site-name').value.trim(),
     owner,
     origin: website,
@@ -58,13 +58,16 @@ onSubmit('site-form', async (form) => {
   if (password) {
     content.push(copyField('Owner’s password', password), h('p', {}, 'Save this password or pass it on now. It is shown only once.'));
     content.push(logInLink(`${address}#${site.id}/welcome`, { email: owner, password }));
+  } else if (link) {
+    content.push(h('p', {}, 'An account has this address, but anybody may have made it. So the site has no owner until they follow this link.'));
+    content.push(copyField('Owner’s link', link), h('p', {}, 'Pass it on now. It is shown only once, and works once, within a week.'));
   } else {
-    content.push(h('p', {}, 'This address already had an account, whose password stays the same. Make sure that it is really the owner’s.'));
-    content.push(h('p', {}, 'If they do not know the password, ', h('code', {}, 'hubctl account reset'), ' makes a new one.'));
+    content.push(h('p', {}, 'This address has a confirmed account, whose password stays the same.'));
   }
 
-  const close = password ? 'I have saved the password' : 'Close';
-  showResult(form, { title: `${isolated(site.name)} is ready`, close, isSecret: Boolean(password) }, content);
+  const secret = password ? 'password' : link && 'link';
+  const close = secret ? `I have saved the ${secret}` : 'Close';
+  showResult(form, { title: `${isolated(site.name)} is ready`, close, isSecret: Boolean(secret) }, content);
   newest = site;
   changed();
 });
