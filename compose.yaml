@@ -14,7 +14,6 @@ services:
     environment:
       LOOP_HUB_STANDALONE: "true"
       LOOP_HUB_DOMAIN: ${DOMAIN:?set DOMAIN to the host name of this machine}
-      LOOP_HUB_SERVE: own-sites
       # For mail, enable these two lines and both lists called `secrets`. The user in the container must be able to read the file.
       # LOOP_HUB_MAIL_FROM: My site <chat@example.org>
       # LOOP_HUB_SMTP_URL_FILE: /run/secrets/smtp-url

@@ -90,7 +90,7 @@ async function start() {
   // A page that has loaded while the forum's peers were away does not know yet whether it has a password.
   connection.restored.on(() => firstRefresh.then(() => (account.standing ? undefined : account.refresh())));
   feed.shutOut.on(account.refresh);
-  // A first message makes the visitor a user, and perhaps the owner of a new forum.
+  // A first message makes the visitor a user, who can perhaps claim a new forum.
   let hasWritten = false;
   outbox.confirmed.on(() => {
     if (!hasWritten || !account.user) {

@@ -7,7 +7,7 @@ use loop_proto::{
     v1::{self, RejectionCode, command::Body, fact::Kind as FactKind, outcome::Kind},
 };
 use loop_raft_store::machine::{
-    Bounds, HubState, level,
+    Bounds, Hosting, HubState, level,
     sessions::PORTIONS,
     sites::{Entry, Value},
     snapshot,
@@ -28,8 +28,12 @@ struct Hubs {
 impl Hubs {
     /// At the newest level, with one peer.
     fn new() -> Self {
+        Self::at(level::KNOWN)
+    }
+
+    fn at(level: u32) -> Self {
         let mut hubs = Self { state: HubState::new(Bounds::STANDARD), commands: 0, rows: Vec::new() };
-        hubs.run(Body::RaiseLevel(v1::RaiseLevel { level: level::KNOWN }));
+        hubs.run(Body::RaiseLevel(v1::RaiseLevel { level }));
         let secret_hash = vec![1; 32].into();
         hubs.run(Body::RegisterPeer(v1::RegisterPeer { secret_hash, ..Default::default() }));
         hubs
@@ -91,8 +95,8 @@ impl Hubs {
 
     fn open_forum(&mut self, name: &[u8]) -> u32 {
         let key = ForumKey::of_name(name).0.to_vec().into();
-        let open =
-            v1::OpenForum { key, replicas: vec![1], title: new_rows::title(name), ..Default::default() };
+        let (title, is_claimable) = (new_rows::title(name), self.state.level() >= level::SAFE_DEFAULTS);
+        let open = v1::OpenForum { key, replicas: vec![1], title, is_claimable, ..Default::default() };
         match self.run(Body::OpenForum(open)) {
             Kind::ForumOpened(opened) => opened.forum_id,
             other => panic!("{other:?}"),
@@ -106,6 +110,10 @@ impl Hubs {
         let Kind::TaskAppended(appended) = self.run(Body::AppendTask(append)) else { panic!("not appended") };
         let task = self.state.open_tasks().find(|record| record.id.get() == appended.task_id).unwrap();
         task.task().unwrap().session.as_deref().unwrap().clone()
+    }
+
+    fn claim(&mut self, claimant: u32, forum_id: u32) -> Result<(), RejectionCode> {
+        self.told(Body::ChangeForum(v1::ChangeForum { forum_id, claimant, ..Default::default() }))
     }
 
     fn set_password(&mut self, forum_id: u32, password: &str) {
@@ -180,7 +188,7 @@ fn a_new_password_ends_the_sessions_that_were_logged_in_with_the_old_one() {
     let mut hubs = Hubs::new();
     let (own, next) = (hubs.open_forum(b"own"), hubs.open_forum(b"next"));
     let ann = hubs.log_in("aaa", ANN, "hash-1", true).unwrap();
-    hubs.write("aaa", own);
+    hubs.claim(ann, own).unwrap();
     hubs.log_in("thief", ANN, "hash-1", false).unwrap();
     hubs.set_password(own, "secret-1");
     hubs.grant("thief", own, "secret-1").unwrap();
@@ -191,10 +199,8 @@ fn a_new_password_ends_the_sessions_that_were_logged_in_with_the_old_one() {
     assert!(hubs.state.session("thief").is_none() && hubs.is_shut_out("thief", own));
     assert_eq!(hubs.state.session("aaa").unwrap().user_id, ann);
     assert!(!hubs.is_shut_out("aaa", own), "it is still hers");
-    // What the thief writes next is somebody else's, and so is the forum that it opens.
-    let stranger = hubs.write("thief", next).user_id;
-    assert_ne!(stranger, ann);
-    assert_eq!((hubs.owner(own), hubs.owner(next)), (Some(ann), Some(stranger)));
+    assert_ne!(hubs.write("thief", next).user_id, ann, "what the thief writes next is somebody else's");
+    assert_eq!(hubs.owner(own), Some(ann));
     assert!(snapshot::decode(&snapshot::encode(&hubs.state)).unwrap() == hubs.state);
 }
 
@@ -285,8 +291,60 @@ fn volunteers_are_shown_neither_address_nor_grants() {
 }
 
 #[test]
-fn whoever_says_hello_first_owns_the_forum_as_soon_as_they_have_an_account_and_nobody_else_does() {
+fn only_the_sole_author_of_a_forum_can_claim_it() {
     let mut hubs = Hubs::new();
+    let [own, shared, moved] = ["own", "shared", "moved"].map(|name| hubs.open_forum(name.as_bytes()));
+    let ann = hubs.write("ann", own).user_id;
+    hubs.write("ann", shared);
+    let eve = hubs.write("eve", shared).user_id;
+    assert_eq!(hubs.claim(ann, own), Err(RejectionCode::Password), "a guest has no account");
+
+    hubs.log_in("ann", ANN, "hash-1", true).unwrap();
+    hubs.log_in("eve", "eve@example.org", "hash-e", true).unwrap();
+    assert_eq!(hubs.role("ann", own), Role::Visitor, "writing first grants nothing");
+    assert!(snapshot::decode(&snapshot::encode(&hubs.state)).unwrap() == hubs.state);
+    for (user, forum) in [(eve, own), (ann, shared), (eve, shared)] {
+        assert_eq!(hubs.claim(user, forum), Err(RejectionCode::Password), "{user} in {forum}");
+    }
+    hubs.claim(ann, own).unwrap();
+    hubs.claim(ann, own).expect("a retry changes nothing");
+    assert_eq!(hubs.role("ann", own), Role::Owner);
+
+    // She has an account already when she says hello from another browser, and logs in there.
+    hubs.write("bbb", moved);
+    let (session_id, email, password) = ("bbb".to_owned(), ANN.to_owned(), "hash-1".to_owned());
+    hubs.told(Body::LogIn(v1::LogIn { session_id, email, password, forum_id: moved, ..Default::default() }))
+        .unwrap();
+    hubs.claim(ann, moved).unwrap();
+    assert!(snapshot::decode(&snapshot::encode(&hubs.state)).unwrap() == hubs.state);
+}
+
+#[test]
+fn an_upgrade_keeps_owners_and_an_open_server_in_use_but_makes_no_guest_an_owner() {
+    let upgrade = Body::RaiseLevel(v1::RaiseLevel { level: level::KNOWN });
+    let mut unused = Hubs::at(level::SAFE_DEFAULTS - 1);
+    unused.run(upgrade.clone());
+    unused.open_forum(b"later");
+    assert_eq!(unused.state.hosting(), Hosting::Unchosen);
+
+    let mut hubs = Hubs::at(level::SAFE_DEFAULTS - 1);
+    let (anns, guests) = (hubs.open_forum(b"anns"), hubs.open_forum(b"guests"));
+    hubs.log_in("ann", ANN, "hash-1", true).unwrap();
+    hubs.write("ann", anns);
+    hubs.write("eve", guests);
+    assert_eq!(hubs.state.hosting(), Hosting::Anybody);
+
+    hubs.run(upgrade);
+    let eve = hubs.log_in("eve", "eve@example.org", "hash-e", true).unwrap();
+    assert_eq!((hubs.role("ann", anns), hubs.role("eve", guests)), (Role::Owner, Role::Visitor));
+    assert_eq!(hubs.claim(eve, guests), Err(RejectionCode::Password));
+    assert_eq!((hubs.state.hosting(), hubs.state.chosen_hosting()), (Hosting::Anybody, Hosting::Unchosen));
+    assert!(snapshot::decode(&snapshot::encode(&hubs.state)).unwrap() == hubs.state);
+}
+
+#[test]
+fn in_the_logs_of_earlier_levels_the_first_author_owns_the_forum_once_they_have_an_account() {
+    let mut hubs = Hubs::at(level::SAFE_DEFAULTS - 1);
     let (new, known, other) = (hubs.open_forum(b"new"), hubs.open_forum(b"known"), hubs.open_forum(b"other"));
     let ann = hubs.write("ann", new).user_id;
     let eve = hubs.write("eve", new).user_id;
@@ -351,10 +409,7 @@ fn a_name_that_was_on_its_way_logs_nobody_in_whose_session_is_over() {
 
 #[test]
 fn before_its_level_a_forum_is_nobodys_who_opened_it_without_an_account() {
-    let mut hubs = Hubs { state: HubState::new(Bounds::STANDARD), commands: 0, rows: Vec::new() };
-    hubs.run(Body::RaiseLevel(v1::RaiseLevel { level: level::FIRST_AUTHORS - 1 }));
-    let secret_hash = vec![1; 32].into();
-    hubs.run(Body::RegisterPeer(v1::RegisterPeer { secret_hash, ..Default::default() }));
+    let mut hubs = Hubs::at(level::FIRST_AUTHORS - 1);
     let forum = hubs.open_forum(b"ajps_test");
     hubs.write("aaa", forum);
     hubs.log_in("aaa", ANN, "hash-1", true).unwrap();
@@ -366,8 +421,8 @@ fn before_its_level_a_forum_is_nobodys_who_opened_it_without_an_account() {
 fn a_forums_password_holds_until_it_is_another_one_and_its_owner_needs_none() {
     let mut hubs = Hubs::new();
     let (own, open) = (hubs.open_forum(b"own"), hubs.open_forum(b"open"));
-    hubs.log_in("aaa", ANN, "hash-1", true).unwrap();
-    hubs.write("aaa", own);
+    let ann = hubs.log_in("aaa", ANN, "hash-1", true).unwrap();
+    hubs.claim(ann, own).unwrap();
     hubs.write("bob", open);
     hubs.set_password(own, "secret-1");
     assert!(hubs.is_shut_out("bob", own) && hubs.is_shut_out("new", own) && !hubs.is_shut_out("bob", open));

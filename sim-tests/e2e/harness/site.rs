@@ -121,6 +121,16 @@ impl Person {
         format!("{}@example.org", self.name.to_lowercase())
     }
 
+    /// The same person, with these headers on each request, as behind a proxy.
+    pub fn sending(&self, headers: &[(&'static str, &str)]) -> Result<Self> {
+        let mut all = HeaderMap::new();
+        for (name, value) in headers {
+            all.insert(*name, value.parse()?);
+        }
+        let client = reqwest::Client::builder().no_proxy().timeout(PATIENCE).default_headers(all).build()?;
+        Ok(Self { client, ..self.clone() })
+    }
+
     /// The same person at another hub.
     pub fn at(&self, hub: &str) -> Self {
         Self { hub: hub.to_owned(), ..self.clone() }

@@ -21,9 +21,7 @@ use tonic_health::pb::{
 
 use crate::{access::texts, desks::conversations, restores::back_up};
 
-const NOTICE: &str = "you have not chosen that";
-
-async fn start(flags: &str) -> Result<Installation> {
+pub async fn start(flags: &str) -> Result<Installation> {
     let mut hub = Installation::hub()?;
     hub.start(&format!("--standalone {flags}"))?;
     hub.ready().await;
@@ -31,14 +29,14 @@ async fn start(flags: &str) -> Result<Installation> {
 }
 
 /// Sends an order as the dashboard does.
-async fn order(hub: &Installation, path: &str, body: Value) -> Result<reqwest::Response> {
+pub async fn order(hub: &Installation, path: &str, body: Value) -> Result<reqwest::Response> {
     let token = std::fs::read_to_string(hub.data_dir().join("admin-token"))?;
     let url = format!("http://{}/api/{path}", hub.flag("--ops-listen").context("no port")?);
     Ok(client(PATIENCE).post(url).bearer_auth(token.trim()).json(&body).send().await?)
 }
 
 /// Returns whether a stranger can create a site, open a forum, connect to Socket.IO, and see an invitation on the front page.
-async fn open_to(stranger: &Person, forum: &str) -> Result<[bool; 4]> {
+pub async fn open_to(stranger: &Person, forum: &str) -> Result<[bool; 4]> {
     let handshake = stranger.get("socket.io/", &[("EIO", "4"), ("transport", "polling")]).await?;
     Ok([
         stranger.ask("", "", &json!({"create": {"name": "Mine"}})).await?.status == 200,
@@ -119,33 +117,53 @@ async fn the_option_does_not_close_a_server_whose_operator_has_lifted_its_restri
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_public_server_without_a_choice_is_open_and_says_so() -> Result<()> {
+async fn a_public_server_is_closed_until_its_operator_opens_it_and_a_backup_keeps_that_choice() -> Result<()>
+{
     let public = "--public-url https://chat.example.org";
     let hub = start(public).await?;
-    let status = hub.hubctl("status").await?;
-    assert!(status.code == Some(0) && status.out.contains(NOTICE), "{status:?}");
-
     let eve = Person::with_account(&hub.url, "Eve", 1).await?;
+    assert_eq!(open_to(&eve, "first").await?, [false; 4]);
+    hub.done("site policy --privacy-url https://example.org/privacy").await?;
+    assert_eq!(open_to(&eve, "first").await?, [false; 4], "another setting opens nothing");
+
+    // Socket.IO's open mode would let anybody take any name, so it needs an option of its own.
+    let hosts_chats = [true, true, false, true];
+    order(&hub, "hosting", json!({"serve": "anybody"})).await?.error_for_status()?;
+    assert_eq!(open_to(&eve, "second").await?, hosts_chats);
     let page = eve.get("", &[]).await?.body;
     let front =
         page.split("data-forum=\"").nth(1).and_then(|rest| rest.split('"').next()).context("no chat")?;
-    for (forum, is_owner) in [(front, false), ("elsewhere", true)] {
+    for (forum, status) in [(front, 403), ("elsewhere", 200)] {
         eve.write(forum, "first").await?;
-        assert_eq!(eve.get("session", &[("passcode", forum)]).await?.json()["owner"], is_owner, "{forum}");
+        assert_eq!(eve.ask("", forum, &json!({"claim_forum": {}})).await?.status, status, "{forum}");
     }
 
-    order(&hub, "hosting", json!({"serve": "anybody"})).await?.error_for_status()?;
     let folder = tempfile::tempdir()?;
-    let new = start(public).await?;
     let backup = back_up(&hub, folder.path(), "backup").await?;
-    new.done(&format!("restore {backup}")).await?;
-    for hub in [&hub, &new] {
-        assert!(!hub.hubctl("status").await?.out.contains(NOTICE));
+    for (flags, expected) in [(public, hosts_chats), ("--serve own-sites", [false; 4])] {
+        let new = start(flags).await?;
+        new.done(&format!("restore {backup}")).await?;
+        let sam = Person::with_account(&new.url, "Sam", 2).await?;
+        assert_eq!(open_to(&sam, "new").await?, expected, "{flags}");
+        let to_team = json!({"forum": "elsewhere", "text": "my order", "to_staff": true});
+        assert_eq!(sam.api("POST messages", to_team).await?.json()["code"], "NOT_THE_TEAM");
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_server_without_options_is_open_to_its_own_machine_but_not_through_a_proxy() -> Result<()> {
+    let hub = start("").await?;
+    let ann = Person::with_account(&hub.url, "Ann", 1).await?;
+    assert_eq!(open_to(&ann, "first").await?, [true; 4]);
+    for header in
+        [("x-forwarded-for", "203.0.113.9"), ("x-forwarded-for", "127.0.0.1"), ("host", "chat.example.org")]
+    {
+        assert_eq!(open_to(&ann.sending(&[header])?, "second").await?, [false; 4], "{header:?}");
     }
 
-    let closed = start("--serve own-sites").await?;
-    closed.done(&format!("restore {backup}")).await?;
-    assert_eq!(open_to(&Person::with_account(&closed.url, "Sam", 2).await?, "new").await?, [false; 4]);
+    hub.done("site policy --creators confirmed").await?;
+    assert_eq!(open_to(&ann, "third").await?, [false; 4], "one rule leaves the others at their defaults");
     Ok(())
 }
 

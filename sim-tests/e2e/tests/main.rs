@@ -98,6 +98,7 @@ mod standalone;
 mod static_files;
 mod status;
 mod storms;
+mod strangers;
 mod subscribers;
 mod traces;
 mod truth;

@@ -35,7 +35,8 @@ async fn note_arrives(hub: &Installation, address: &str) -> Result<bool> {
 #[tokio::test(flavor = "multi_thread")]
 async fn socket_io_keeps_to_the_operators_policy_and_rate_limit() -> Result<()> {
     let mut hub = Installation::hub()?.without("--address-messages-per-min 0");
-    hub.start("--standalone --address-messages-per-min 1")?;
+    // `--storm` implies the open mode, and gives way to the policy.
+    hub.start("--standalone --storm --address-messages-per-min 1")?;
     hub.ready().await;
     assert!(hub.log().contains("Socket.IO  open to anybody"), "{}", hub.log());
     assert!(!hub.run("--print-config").await?.out.contains("realtime ="), "a default is no choice");

@@ -211,7 +211,7 @@ impl Accounts {
         let role = |state: &HubState| state.role_of(state.session(&visit.session_id).map(Arc::as_ref), forum);
         let is_owner = match self.log.read(|state| account_user(state, &visit.session_id)) {
             _ if self.log.read(role) == Role::Owner => true,
-            Some(user) if options.needs_owner() => self.claim(user, forum, visit.deadline).await?,
+            Some(user) if options.acts_as_owner() => self.claim(user, forum, visit.deadline).await?,
             _ => false,
         };
         Ok(is_owner.then_some(forum))

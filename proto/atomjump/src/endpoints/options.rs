@@ -51,19 +51,23 @@ pub struct Options {
     pub read_only: Option<bool>,
     /// The sender wants to become the forum's owner, even if they change nothing else. Not AtomJump's.
     pub claims: bool,
+    /// AtomJump's own script has sent the form. It sends the forum's title for every visitor, and reads only answers with status 200.
+    pub is_jsonp: bool,
 }
 
 impl Options {
-    /// Returns whether the form asks for something that only the forum's owner can do.
-    ///
-    /// The list of subscribers does not count, because AtomJump's form sends it for everybody.
-    pub const fn needs_owner(&self) -> bool {
-        self.claims
-            || self.new_forum_password.is_some()
-            || self.title.is_some()
+    /// Returns whether the sender means to act as the forum's owner. They claim the forum by that, if they may.
+    pub const fn acts_as_owner(&self) -> bool {
+        let changes_more = self.title.is_some()
             || self.subscribers_limit.is_some()
             || self.assisted.is_some()
-            || self.read_only.is_some()
+            || self.read_only.is_some();
+        self.claims || self.new_forum_password.is_some() || changes_more && !self.is_jsonp
+    }
+
+    /// Returns whether the form is refused unless its sender owns the forum. AtomJump's script expects such fields to be ignored.
+    pub const fn needs_owner(&self) -> bool {
+        self.acts_as_owner() && !self.is_jsonp
     }
 }
 
@@ -127,6 +131,7 @@ impl Asked {
             assisted: wish("setforumassist"),
             read_only: wish("setforumreadonly"),
             claims: wish("claimforum") == Some(true),
+            is_jsonp: params.has("callback"),
         }))
     }
 }
