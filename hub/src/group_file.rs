@@ -170,11 +170,6 @@ fn read(given: &AllOptions) -> anyhow::Result<Stored> {
     })
 }
 
-/// Returns whether the file has `--mail-from`, as it has if this hub has joined a group that sends mail.
-pub fn has_mail_sender(given: &AllOptions) -> bool {
-    matches!(read(given), Ok(Stored::Intact(stored)) if stored.mail_from.is_some())
-}
-
 fn is_of_group(dir: &Path) -> bool {
     noted_hubs(dir).is_some_and(|hubs| hubs.contains(','))
 }

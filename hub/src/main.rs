@@ -3,6 +3,7 @@
 mod group_file;
 mod secret_store;
 mod started_file;
+mod weak_secret;
 
 use std::{
     fs::DirBuilder,
@@ -190,10 +191,9 @@ fn try_main() -> anyhow::Result<ExitCode> {
         print!("{}", config.to_all_options().to_toml().context("cannot print the configuration")?);
         return Ok(ExitCode::SUCCESS);
     }
+    log_filter::check(&config.log)?;
+    weak_secret::check(&config)?;
     if check {
-        if let Some(warning) = log_filter::filter_warning(&config.log) {
-            eprintln!("loop-hub: {warning}");
-        }
         println!("the configuration is fine");
         return Ok(ExitCode::SUCCESS);
     }
@@ -350,16 +350,6 @@ fn read(
     if !is_dry_run {
         check_folder(&dir)?;
         recovery::check_finished(&dir)?;
-    }
-    // Released hubs ignore this variable, and start without a sender's address.
-    if settings::process_variable("LOOP_HUB_SMTP_URL_FILE".as_ref()).is_some()
-        && options.mail_from.is_none()
-        && !group_file::has_mail_sender(&options)
-        && options.smtp_url.take().is_some()
-    {
-        eprintln!(
-            "loop-hub: warning: LOOP_HUB_SMTP_URL_FILE is ignored, and no mail is sent, until you give --mail-from too"
-        );
     }
     let stored = group_file::load(&options, is_dry_run);
     // A dry run needs no usable folder. But if it fails, the folder may be the cause.

@@ -154,7 +154,7 @@ pub struct Import {
     /// The file, or a folder or archive of such files.
     pub file: PathBuf,
     /// Time zone of the dumped server, because its dates are local: a name (Europe/Berlin) or an offset
-    /// from UTC (+02:00). Files of `export` do not need it [default: UTC].
+    /// from UTC (+02:00). A dump needs it, and files of `export` do not.
     #[arg(long, value_name = "ZONE", allow_hyphen_values = true)]
     pub time_zone: Option<Zone>,
     /// The database to read, if the dump has several with AtomJump's tables.
@@ -166,6 +166,9 @@ pub struct Import {
     /// Repair UTF-8 that was encoded twice, by latin1 columns or by PowerShell.
     #[arg(long)]
     pub repair_text: bool,
+    /// Import the dump although there are warnings about it.
+    #[arg(long)]
+    pub accept_warnings: bool,
     /// What was read, as JSON.
     #[arg(long)]
     pub json: bool,

@@ -32,9 +32,6 @@ use loop_proto::{
 
 use crate::cli::{Export, Import};
 
-/// What is said of a dump if nobody has said where its server was.
-const READ_AS_UTC: &str = "dates were read as UTC; if the server's clock was set to another time zone, import again with --time-zone";
-
 /// What is said with every file that holds more than anybody may see.
 const KEEP: &str = "Emails and password hashes of users may be in there: keep it to yourself.\n";
 
@@ -198,12 +195,14 @@ fn write<T>(
 /// Makes rows of the folder of a file with a forum or many, or of a folder of such files; what is printed, and whether all texts could be
 /// read.
 pub fn import(dir: &Path, what: Import) -> anyhow::Result<(String, bool)> {
-    let Import { file: from, time_zone, database, encoding, repair_text, json } = what;
+    let Import { file: from, time_zone, database, encoding, repair_text, accept_warnings, json } = what;
     fs::metadata(&from)
         .map_err(|error| paths::explain(&from, &error))
         .with_context(|| format!("cannot read {}", from.display()))?;
     let mut options = ImportOptions::default();
     options.zone = time_zone.unwrap_or_default();
+    options.is_zone_unknown = time_zone.is_none();
+    options.refuses_warnings = !accept_warnings;
     (options.database, options.encoding, options.repair_text) = (database, encoding, repair_text);
     let backend = open(dir)?;
     let watched = Watched(bar(1, "reading"));
@@ -227,9 +226,6 @@ pub fn import(dir: &Path, what: Import) -> anyhow::Result<(String, bool)> {
         from.display(),
         left_out.trim_end()
     );
-    if taken.has_dump && time_zone.is_none() {
-        let _ = writeln!(io::stderr(), "loop-peer: {READ_AS_UTC}");
-    }
     let is_readable = !taken.left_out.iter().any(|(_, left)| left.is_unreadable());
     let printed = if json { imported_json(&taken) } else { imported_text(&taken.forums, &left_out) };
     Ok((printed, is_readable))

@@ -19,7 +19,7 @@ use anyhow::Context;
 use clap::CommandFactory;
 use loop_net::{
     doctor::Report,
-    log_filter::{LogFormat, start_log},
+    log_filter::{self, LogFormat, start_log},
     paths::{self, Need},
     settings,
     signals::{StopSignals, ignore_reload_signals},
@@ -78,6 +78,7 @@ fn start(mut cli: Cli) -> anyhow::Result<ExitCode> {
     }
     let settings = settings?;
     let config = &settings.config;
+    log_filter::check(&config.log)?;
     for warning in &config.warnings {
         let _ = writeln!(io::stderr(), "loop-peer: {warning}");
     }

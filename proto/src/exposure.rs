@@ -1,19 +1,17 @@
 //! What a server's volunteers can read besides public messages. All notices about volunteers follow from this one value.
 
-/// The kinds of private content that volunteers can read. On an upgraded server with a trusted peer, there is none.
+/// The kinds of private content that volunteers can read. On an upgraded server, there is none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
 pub struct Exposure {
-    /// New private messages are not encrypted, because some hub has not been upgraded.
+    /// New private messages, or their images, are not encrypted, because some hub has not been upgraded.
     pub new_messages: bool,
     /// Volunteers may have earlier private messages in plaintext.
     pub old_messages: bool,
-    /// Volunteers store the images of private messages, because no trusted peer could.
-    pub images: bool,
 }
 
 impl Exposure {
     /// What must be assumed of a server that does not say, such as one of an earlier release.
-    pub const UNKNOWN: Self = Self { new_messages: true, old_messages: true, images: true };
+    pub const UNKNOWN: Self = Self { new_messages: true, old_messages: true };
 
     /// Returns the notice in English. It has no character that HTML would need escaped.
     pub fn notice(self) -> String {
@@ -28,9 +26,6 @@ impl Exposure {
         if self.old_messages {
             sentences.push("For now, they may still read private messages from before the encryption began.");
         }
-        if self.images {
-            sentences.push("They also see the images in private messages, because this server has no trusted machine to store them.");
-        }
         sentences.join(" ")
     }
 }
@@ -41,15 +36,14 @@ mod tests {
 
     #[test]
     fn the_notice_names_each_exception_only_where_it_applies() {
-        let none = Exposure { new_messages: false, old_messages: false, images: false };
+        let none = Exposure { new_messages: false, old_messages: false };
         for (exposure, expected) in [
-            (none, [true, false, false, false]),
-            (Exposure::UNKNOWN, [false, true, false, false]),
-            (Exposure { old_messages: true, ..none }, [true, false, true, false]),
-            (Exposure { images: true, ..none }, [true, false, false, true]),
+            (none, [true, false, false]),
+            (Exposure::UNKNOWN, [false, true, false]),
+            (Exposure { old_messages: true, ..none }, [true, false, true]),
         ] {
             let notice = exposure.notice();
-            let phrases = ["are encrypted", "private messages too", "from before", "images"];
+            let phrases = ["are encrypted", "private messages too", "from before"];
             assert_eq!(phrases.map(|phrase| notice.contains(phrase)), expected, "{notice}");
         }
     }

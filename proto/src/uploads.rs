@@ -8,6 +8,8 @@ use crate::v1;
 pub const UPLOADS_MAX: usize = 20_000;
 /// Most bytes of one picture, both sizes together.
 pub const UPLOAD_BYTES_MAX: u64 = 2 << 20;
+/// The encryption of a picture's file adds so many bytes.
+pub const ENCRYPTION_BYTES: u64 = 56;
 /// How many pictures one message can name; what it names beyond that does not count.
 pub const NAMED_MAX: usize = 16;
 

@@ -95,7 +95,8 @@ fn first_of_two_hundred_thousand_images_stays() {
     let start = resident();
     for number in 0..IMAGES {
         let sha256 = Bytes::from([number.to_be_bytes(); 8].concat());
-        let file = Some(v1::UploadFile { sha256, size: 10_000, holders: vec![1, 2, 3] });
+        let file =
+            Some(v1::UploadFile { sha256, size: 10_000, holders: vec![1, 2, 3], ..Default::default() });
         let (user, request, number) = (number / 5_000, number + 2, u64::from(number) + 1);
         let store =
             v1::StoreUpload { session_id: format!("s{user}"), number, small: file.clone(), large: file };

@@ -137,9 +137,9 @@ impl Admin {
     }
 
     /// Up to `limit` open tasks, oldest first, of one forum or of all.
-    pub async fn tasks(&self, forum: Option<u32>, limit: u32) -> Result<Vec<v1::TaskInfo>, AdminError> {
+    pub async fn tasks(&self, forum: Option<u32>, limit: u32) -> Result<v1::ListTasksReply, AdminError> {
         let request = v1::ListTasksRequest { forum_id: forum.unwrap_or(0), limit };
-        Ok(ask!(self, list_tasks, request)?.tasks)
+        ask!(self, list_tasks, request)
     }
 
     /// The numbers given next.
@@ -358,8 +358,16 @@ impl Admin {
         open_only: bool,
         limit: u32,
     ) -> Result<Vec<v1::InvitationInfo>, AdminError> {
-        let request = v1::ListInvitationsRequest { open_only, limit };
-        Ok(ask!(self, list_invitations, request)?.invitations)
+        Ok(self.page_of_invitations(open_only, limit).await?.invitations)
+    }
+
+    /// Returns the same, and whether there are more.
+    pub async fn page_of_invitations(
+        &self,
+        open_only: bool,
+        limit: u32,
+    ) -> Result<v1::ListInvitationsReply, AdminError> {
+        ask!(self, list_invitations, v1::ListInvitationsRequest { open_only, limit })
     }
 
     /// Up to `limit` users of Socket.IO clients by name, on all hubs; and whether there are more.
@@ -535,20 +543,23 @@ impl Admin {
         Ok(ask!(patient, read_content, v1::ReadContentRequest { path: path.to_owned() })?.data)
     }
 
-    /// Has peers keep a file that is to be published. Which ones do.
+    /// Has peers keep a file that is to be published, or that belongs to an image. Returns which peers do, and in which form.
     pub async fn upload_content(
         &self,
         path: &str,
         hash: ContentHash,
         body: Bytes,
-    ) -> Result<Vec<u32>, AdminError> {
+    ) -> Result<v1::UploadFile, AdminError> {
         let (sha256, size) = (hash.to_bytes(), body.len() as u64);
-        let head = v1::UploadHead { path: path.to_owned(), sha256, size };
+        let head =
+            v1::UploadHead { path: path.to_owned(), sha256: sha256.clone(), size, reads_stored_file: true };
         let patient = self.waiting(self.within.saturating_add(UPLOAD_WITHIN));
         let ask = |mut hub: Client, request: Request<(v1::UploadHead, Bytes)>| async move {
             hub.upload_content(request.map(|(head, body)| stream::iter(upload(head, &body)))).await
         };
-        Ok(patient.ask((head, body), ask).await?.holders)
+        let v1::UploadContentReply { holders, stored } = patient.ask((head, body), ask).await?;
+        // During an upgrade, a hub of the previous release names only the holders.
+        Ok(stored.unwrap_or(v1::UploadFile { sha256, size, holders, plain_sha256: Bytes::new() }))
     }
 
     /// Has the hubs serve what was uploaded.

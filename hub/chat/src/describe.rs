@@ -67,8 +67,8 @@ impl<'a> Describer<'a> {
             let file = self.state.uploads().get(name, Variant::Small)?;
             Some(v1::MessageImage {
                 path: name.path(Variant::Small),
-                sha256: file.hash.to_string(),
-                size: file.size,
+                sha256: file.served_hash().to_string(),
+                size: file.served_size(),
                 restricted: self.state.is_restricted_name(name).then_some(true),
             })
         };

@@ -30,6 +30,8 @@ pub struct ConsensusConfig {
     pub group_secret: Option<Secret>,
     /// Its previous value, during a rotation.
     pub group_secret_old: Option<Secret>,
+    /// These are its earlier values, which admit no hub.
+    pub group_secrets_revoked: Vec<Secret>,
     /// The Raft log's engine.
     pub log_engine: Engine,
     /// The interval of Raft's heartbeats.

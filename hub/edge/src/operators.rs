@@ -26,7 +26,14 @@ pub struct Probes {
 impl Probes {
     /// Answers a request, if it is one of these.
     pub fn answer<B>(&self, request: &Request<B>) -> Option<Answer> {
+        // These need no login, so a proxy that publishes the dashboard must not publish them too.
+        let is_forwarded =
+            ["forwarded", "x-forwarded-for"].iter().any(|name| request.headers().contains_key(*name));
         match request.uri().path() {
+            "/readyz" | "/metrics" if is_forwarded => Some(answer::sentence(
+                StatusCode::FORBIDDEN,
+                "this port shows that to nobody behind a proxy: ask the port for browsers",
+            )),
             "/healthz" => Some(answer::sentence(StatusCode::OK, "alive; this is the port for operators")),
             "/readyz" => {
                 let (report, diagnosis) = self.gateway.diagnose();

@@ -64,9 +64,7 @@ fn hash_of(name: UploadName) -> Vec<u8> {
 }
 
 fn store(uploads: &Uploads, dir: &Path) -> io::Result<()> {
-    let file = |file: &ContentFile| {
-        Some(v1::UploadFile { sha256: file.hash.to_bytes(), size: file.size, holders: Vec::new() })
-    };
+    let file = |file: &ContentFile| Some(v1::UploadFile { holders: Vec::new(), ..file.to_image() });
     let mut bytes = Vec::new();
     // Protobuf merges messages that follow one another, so only one note is in memory at a time.
     for (name, image) in uploads.after(None) {

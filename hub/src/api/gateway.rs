@@ -228,8 +228,11 @@ impl Gateway for HubGateway {
     }
 
     fn published(&self, path: &str) -> Option<Published> {
-        let file = self.log.read(|state| published(state, path));
-        file.inspect(|file| self.content.note_read(file.hash))
+        let found =
+            self.log.read(|state| published(state, path).zip(file_at(state, path).map(|file| file.hash)));
+        found
+            .inspect(|(_, stored_hash)| self.content.note_read(*stored_hash))
+            .map(|(file, _)| file)
             .or_else(|| self.bundled.iter().find_map(|package| package.at(path)))
     }
 
@@ -255,8 +258,8 @@ impl Gateway for HubGateway {
         let served = async move {
             let known = self.log.read(|state| file_at(state, &file.path).cloned());
             // Another file may have taken its place in this moment; the browser asks again.
-            let known = known.filter(|known| known.hash == file.hash).ok_or(CallError::NoPeer)?;
-            let fetched = self.content.fetch(&file.path, &known);
+            let known = known.filter(|known| known.served_hash() == file.hash).ok_or(CallError::NoPeer)?;
+            let fetched = self.content.fetch_plain(&file.path, &known);
             timeout(within, fetched).await.unwrap_or(Err(CallError::Timeout))
         };
         Box::pin(self.shown(Wants::File, None, served))
@@ -372,5 +375,10 @@ fn downloads(
 
 fn published(state: &HubState, path: &str) -> Option<Published> {
     let file = file_at(state, path)?;
-    Some(Published { path: path.to_owned(), hash: file.hash, size: file.size, kind: file.kind })
+    Some(Published {
+        path: path.to_owned(),
+        hash: file.served_hash(),
+        size: file.served_size(),
+        kind: file.kind,
+    })
 }

@@ -43,6 +43,7 @@ impl HubConfig {
             admin_token: self.admin_token.clone(),
             group_secret: self.group_secret.clone(),
             group_secret_old: self.group_secret_old.clone(),
+            group_secrets_revoked: self.revoked_secrets(),
             log_engine: match self.log_engine {
                 LogEngineKind::Sled => Engine::Sled,
                 LogEngineKind::Segment => Engine::Segment,

@@ -68,14 +68,12 @@ fn start(cli: Cli) -> anyhow::Result<()> {
         return clap_mangen::generate_to(Cli::command(), dir).with_context(|| dir.display().to_string());
     }
     let config = Config::read(cli.options)?;
+    log_filter::check(&config.log)?;
     let filter = EnvFilter::try_new(log_filter::normalize(&config.log))
         .with_context(|| format!("--log `{}` is no filter", config.log))?;
     let log = tracing_subscriber::fmt().with_env_filter(filter).with_writer(io::stderr).with_ansi(false);
     // Of a line that cannot be written it would say so in the same place, and panic: a full disk is no reason to stop.
     log.log_internal_errors(false).init();
-    if let Some(warning) = log_filter::filter_warning(&config.log) {
-        tracing::warn!("{warning}");
-    }
     paths::DEVICE.check(&config.data_dir, Need::Write)?;
     if let Some(absence) = paths::DEVICE.absence(&config.data_dir) {
         tracing::info!("this device starts as a new one, because {absence}");

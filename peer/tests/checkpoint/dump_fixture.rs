@@ -50,7 +50,11 @@ impl Import {
         let data = tempfile::tempdir().unwrap();
         let mut command = Command::new(env!("CARGO_BIN_EXE_loop-peer"));
         command.env_clear().arg("--data-dir").arg(data.path()).arg("import").arg(path);
-        let output = command.args(["--json", "--time-zone", "UTC"]).args(options).output().unwrap();
+        let output = command
+            .args(["--json", "--time-zone", "UTC", "--accept-warnings"])
+            .args(options)
+            .output()
+            .unwrap();
         let left: Vec<_> =
             fs::read_dir(data.path()).unwrap().map(|entry| entry.unwrap().file_name()).collect();
         assert!(!format!("{left:?}").contains("scratch"), "{left:?}");

@@ -220,7 +220,7 @@ fn a_servers_forums_are_taken_one_by_one_with_their_numbers_and_what_is_left_out
     backend.close();
     drop(backend);
     fs::write(dir.path().join("server.sql"), SERVER).unwrap();
-    let import = ["import", "server.sql", "--time-zone", "Europe/Berlin"];
+    let import = ["import", "server.sql", "--time-zone", "Europe/Berlin", "--accept-warnings"];
     let first = program(dir.path(), &import);
     assert!(first.status.success(), "{}", text(&first.stderr));
     let said = text(&first.stdout);
@@ -236,10 +236,12 @@ fn a_servers_forums_are_taken_one_by_one_with_their_numbers_and_what_is_left_out
     ] {
         assert!(said.contains(line), "{line:?} is not in\n{said}");
     }
-    assert!(!text(&first.stderr).contains("dates were read as UTC"), "a time zone was given");
     // Again, as after a power cut; this time with all files that are there.
     fs::write(dir.path().join("more.sql"), SERVER).unwrap();
-    let again = printed(&program(dir.path(), &["import", ".", "--time-zone", "Europe/Berlin", "--json"]));
+    let again = printed(&program(
+        dir.path(),
+        &["import", ".", "--time-zone", "Europe/Berlin", "--accept-warnings", "--json"],
+    ));
     assert_eq!((&again["forums"][0]["messages"], &again["forums"][1]["forum"]), (&2.into(), &6.into()));
     let left_out = again["left_out"].as_array().unwrap();
     let files: BTreeSet<_> = left_out.iter().map(|left| left["file"].as_str().unwrap()).collect();
@@ -258,27 +260,30 @@ fn an_import_that_leaves_out_rows_in_another_character_set_has_an_exit_code_of_i
     let dir = tempfile::tempdir().unwrap();
     let latin1: Vec<u8> = SERVER.replace("'one'", "'\u{fc}'").chars().map(|char| char as u8).collect();
     fs::write(dir.path().join("server.sql"), latin1).unwrap();
-    let import = program(dir.path(), &["import", "server.sql"]);
+    let import = program(dir.path(), &["import", "server.sql", "--time-zone", "UTC", "--accept-warnings"]);
     assert_eq!(import.status.code(), Some(3), "{}", text(&import.stderr));
     let said = text(&import.stdout);
     assert!(said.contains("f5  messages 1,") && said.contains("not valid UTF-8"), "{said}");
 }
 
 #[test]
-fn whoever_gives_no_time_zone_for_the_dump_of_a_server_is_told_which_was_taken() {
+fn a_dump_needs_its_time_zone_and_consent_to_its_warnings_and_an_export_needs_neither() {
     let dir = tempfile::tempdir().unwrap();
-    fs::write(dir.path().join("server.sql"), SERVER).unwrap();
-    let hint = "dates were read as UTC; if the server's clock was set to another time zone";
-    let dump = program(dir.path(), &["import", "server.sql", "--json"]);
-    assert!(
-        printed(&dump)["forums"].is_array() && text(&dump.stderr).contains(hint),
-        "{}",
-        text(&dump.stderr)
-    );
+    let with_warning = "INSERT INTO tbl_user (int_user_id, var_of_a_plugin) VALUES (99, 'x');\n";
+    fs::write(dir.path().join("server.sql"), format!("{SERVER}\n{with_warning}")).unwrap();
+    let import = |flags: &[&str]| program(dir.path(), &[&["import", "server.sql"], flags].concat());
+    for (flags, missing) in
+        [(&["--accept-warnings"][..], "--time-zone"), (&["--time-zone", "UTC"], "--accept-warnings")]
+    {
+        let said = refusal(&import(flags));
+        assert!(said.contains(missing) && said.contains("Nothing was changed"), "{said}");
+    }
+    assert!(import(&["--time-zone", "UTC", "--accept-warnings"]).status.success());
+
     let exported = program(dir.path(), &["export", "5", "--out", "five.sql"]);
     assert!(exported.status.success(), "{}", text(&exported.stderr));
     let ours = program(dir.path(), &["import", "five.sql"]);
-    assert!(ours.status.success() && !text(&ours.stderr).contains(hint), "{}", text(&ours.stderr));
+    assert!(ours.status.success(), "{}", text(&ours.stderr));
 }
 
 #[test]

@@ -4,11 +4,15 @@
 //! contain, so nobody can type or import one. The nonce is a keyed hash of the row (a synthetic IV), so all hubs compute the same bytes.
 //! `docs/design/encryption.md` specifies the format.
 
+mod files;
+
 use std::{fmt, sync::Arc};
 
 use data_encoding::{BASE64, HEXLOWER};
 use loop_proto::v1;
 use ring::hmac::{self, HMAC_SHA256};
+
+pub use self::files::is_encrypted_file;
 
 /// The text of every encrypted row. A hub finds these rows by asking a peer to search for it.
 pub const MARKER: &str = "[encrypted-v1]";

@@ -18,25 +18,24 @@ pub fn log_filter(wanted: &str) -> String {
 }
 
 /// Rewrites `wanted` so that `EnvFilter` reads it as it was meant.
-///
-/// `EnvFilter` takes any unknown word for a target, and then logs nothing else. Such a word is kept, because it may name a
-/// library, but the default level applies beside it.
 pub fn normalize(wanted: &str) -> String {
     let directives = wanted.split(',').map(str::trim).map(|directive| match directive.rsplit_once('=') {
         Some((target, name)) => format!("{target}={}", level(name).unwrap_or(name)),
         None => level(directive).unwrap_or(directive).to_owned(),
     });
-    let filter = directives.collect::<Vec<_>>().join(",");
-    let has_level = filter.split(',').any(|directive| level(directive).is_some());
-    if has_level || unknown_word(wanted).is_none() { filter } else { format!("info,{filter}") }
+    directives.collect::<Vec<_>>().join(",")
 }
 
-/// What to tell the operator if `wanted` has a word that is probably a mistake.
-pub fn filter_warning(wanted: &str) -> Option<String> {
-    let word = unknown_word(wanted)?;
-    Some(format!(
-        "--log: `{word}` is neither a level nor a known target: use off, error, warn, info, debug or trace, or TARGET=LEVEL"
-    ))
+/// A filter has a word that is probably a misspelt level.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "--log: `{0}` is neither a level nor a known target: use off, error, warn, info, debug or trace, or TARGET=LEVEL"
+)]
+pub struct UnknownWord(String);
+
+/// Refuses a filter with an unknown word. `EnvFilter` would take that for a target, and then log nothing else.
+pub fn check(wanted: &str) -> Result<(), UnknownWord> {
+    unknown_word(wanted).map_or(Ok(()), |word| Err(UnknownWord(word.to_owned())))
 }
 
 /// The level that `name` means here, in syslog or in other common loggers.
@@ -87,9 +86,6 @@ pub fn start_log(wanted: &str, format: LogFormat) -> Result<(), ParseError> {
         LogFormat::Json => log.with_writer(io::stderr).json().flatten_event(true).init(),
         LogFormat::Bare => log.without_time().with_level(false).with_target(false).init(),
     }
-    if let Some(warning) = filter_warning(wanted) {
-        tracing::warn!("{warning}");
-    }
     Ok(())
 }
 
@@ -98,20 +94,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn other_names_of_levels_are_understood_and_unknown_words_do_not_silence_the_log() {
-        for (wanted, meant, warns) in [
-            ("warning", "warn", false),
-            ("CRITICAL, loop_hub=Warning", "error,loop_hub=warn", false),
-            ("INFO", "INFO", false),
-            ("off", "off", false),
-            ("loop_hub,openraft,axum::serve", "loop_hub,openraft,axum::serve", false),
-            ("wran", "info,wran", true),
-            ("loop-hub", "info,loop-hub", true),
-            ("debug,wran", "debug,wran", true),
+    fn other_names_of_levels_are_understood_and_unknown_words_are_refused() {
+        for (wanted, meant) in [
+            ("warning", "warn"),
+            ("CRITICAL, loop_hub=Warning", "error,loop_hub=warn"),
+            ("INFO", "INFO"),
+            ("off", "off"),
+            ("loop_hub,openraft,axum::serve", "loop_hub,openraft,axum::serve"),
         ] {
             assert_eq!(normalize(wanted), meant);
-            assert_eq!(filter_warning(wanted).is_some(), warns, "{wanted}");
+            assert!(check(wanted).is_ok(), "{wanted}");
             assert!(EnvFilter::try_new(log_filter(wanted)).is_ok(), "{wanted}");
+        }
+        for wrong in ["wran", "loop-hub", "debug,wran"] {
+            assert!(check(wrong).is_err(), "{wrong}");
         }
     }
 }

@@ -42,6 +42,15 @@ impl Secret {
     pub fn is_bearer(&self) -> bool {
         (16..=256).contains(&self.0.len()) && self.0.bytes().all(|byte| byte.is_ascii_graphic())
     }
+
+    /// Returns whether it looks like the output of a random generator, and not like something that a person has thought of.
+    pub fn looks_generated(&self) -> bool {
+        const CHARS_MIN: usize = 32;
+        const DISTINCT_MIN: usize = 10;
+        self.0.len() >= CHARS_MIN
+            && self.0.bytes().collect::<std::collections::BTreeSet<_>>().len() >= DISTINCT_MIN
+            && self.0.bytes().any(|byte| byte.is_ascii_digit() || byte.is_ascii_uppercase())
+    }
 }
 
 impl From<String> for Secret {
@@ -53,5 +62,20 @@ impl From<String> for Secret {
 impl fmt::Debug for Secret {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("***")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn secrets_that_people_think_of_do_not_look_generated() {
+        let looks_generated = |secret: &str| Secret::from(secret.to_owned()).looks_generated();
+        assert!(looks_generated("9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08"));
+        assert!(looks_generated("n4bQgYhMfWWaL+qgxVrQFaO/TxsrC4Is0V1sFbDwCgg="));
+        for weak in ["Our-secret-of-2026", "correct-horse-battery-staple-for-the-hubs", &"1234".repeat(16)] {
+            assert!(!looks_generated(weak), "{weak}");
+        }
     }
 }

@@ -104,11 +104,20 @@ impl HubState {
         self.uploads.upload(name).is_some_and(|image| self.is_restricted(image))
     }
 
-    /// Whether only trusted peers may get an image; `None`: a new one. Where there are none, a withheld image goes to volunteers.
+    /// Whether only trusted peers may get an image; `None`: a new one. Where there are none, a withheld image goes to volunteers,
+    /// and [needs encryption](Self::needs_image_encryption).
     pub fn needs_trusted_peer(&self, image: Option<&Upload>) -> bool {
         let is_withheld = image.map_or(self.level >= level::CONFINEMENT, |image| image.is_withheld);
         is_withheld && self.trusted_peers().next().is_some()
             || image.is_some_and(|image| self.is_in_confined_forums(image))
+    }
+
+    /// Returns whether peers may get an image only as ciphertext, because it is private and may go to volunteers. `None` is a new image.
+    pub fn needs_image_encryption(&self, image: Option<&Upload>) -> bool {
+        let is_private = |image: &Upload| {
+            image.is_withheld || self.is_shown_only_in(image, |forum| !self.is_open_to_all(forum))
+        };
+        self.level >= level::SAFE_DEFAULTS && image.is_none_or(is_private) && !self.needs_trusted_peer(image)
     }
 
     /// How many images of a forum untrusted peers have, and should not.
@@ -122,10 +131,12 @@ impl HubState {
     }
 
     fn is_in_confined_forums(&self, image: &Upload) -> bool {
+        self.is_shown_only_in(image, |forum| self.is_confined(forum))
+    }
+
+    fn is_shown_only_in(&self, image: &Upload, is_such: impl Fn(&Forum) -> bool) -> bool {
         let mut forums = image.forums.iter().chain(image.messages.values()).peekable();
-        forums.peek().is_some()
-            && !image.is_pinned
-            && forums.all(|id| self.forum(*id).is_some_and(|forum| self.is_confined(forum)))
+        forums.peek().is_some() && !image.is_pinned && forums.all(|id| self.forum(*id).is_some_and(&is_such))
     }
 
     /// Lets all peers have the images that these facts show to everybody.

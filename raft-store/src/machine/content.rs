@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use loop_proto::{
     content::{self, ContentHash, FILE_BYTES_MAX, HOLDERS_MAX},
     ids::PeerId,
+    uploads::ENCRYPTION_BYTES,
     v1,
 };
 
@@ -19,6 +20,8 @@ pub struct ContentFile {
     pub kind: v1::ContentType,
     /// Who had it on disk when it was published. A peer may have lost it since.
     pub holders: Vec<PeerId>,
+    /// An encrypted image has the hash of its JPEG here. Its `hash` and `size` are those of the ciphertext.
+    pub plain_hash: Option<Box<ContentHash>>,
 }
 
 /// Counts on another peer for a file.
@@ -32,6 +35,8 @@ pub struct HoldContent {
     pub peer: PeerId,
     /// Who is not counted on for it any more.
     pub instead_of: Option<PeerId>,
+    /// This ciphertext replaces the file of an image.
+    pub encrypted: Option<ContentFile>,
 }
 
 /// The manifest. A clone shares all of it until one of both changes.
@@ -97,6 +102,7 @@ impl HoldContent {
             hash: ContentHash::from_bytes(&wire.sha256).ok_or("sha256")?,
             peer: PeerId::new(wire.peer_id).ok_or("peer_id")?,
             instead_of: PeerId::new(wire.instead_of),
+            encrypted: wire.encrypted.as_ref().map(ContentFile::of_image).transpose()?,
             path: if content::is_path(&wire.path) { wire.path } else { return Err("path") },
         })
     }
@@ -108,7 +114,8 @@ impl ContentFile {
         let hash = ContentHash::from_bytes(&entry.sha256).ok_or("sha256")?;
         let kind = v1::ContentType::try_from(entry.r#type).map_err(|_| "type")?;
         let holders: Option<Vec<PeerId>> = entry.holders.iter().map(|raw| PeerId::new(*raw)).collect();
-        let file = Self { hash, size: entry.size, kind, holders: holders.ok_or("holders")? };
+        let file =
+            Self { hash, size: entry.size, kind, holders: holders.ok_or("holders")?, plain_hash: None };
         if !content::is_path(&entry.path) {
             return Err("path");
         }
@@ -124,6 +131,47 @@ impl ContentFile {
             r#type: self.kind.into(),
             holders: self.holders.iter().map(|peer| peer.get()).collect(),
         }
+    }
+
+    /// Reads the file of an image. The error names the field.
+    pub(super) fn of_image(wire: &v1::UploadFile) -> Result<Self, &'static str> {
+        let holders: Option<Vec<PeerId>> = wire.holders.iter().map(|raw| PeerId::new(*raw)).collect();
+        let plain_hash = match &wire.plain_sha256[..] {
+            [] => None,
+            bytes => Some(Box::new(ContentHash::from_bytes(bytes).ok_or("plain_sha256")?)),
+        };
+        Ok(Self {
+            hash: ContentHash::from_bytes(&wire.sha256).ok_or("sha256")?,
+            size: wire.size,
+            kind: v1::ContentType::Jpeg,
+            holders: holders.ok_or("holders")?,
+            plain_hash,
+        })
+    }
+
+    /// Returns the file of an image as a message.
+    pub fn to_image(&self) -> v1::UploadFile {
+        v1::UploadFile {
+            sha256: self.hash.to_bytes(),
+            size: self.size,
+            holders: self.holders.iter().map(|peer| peer.get()).collect(),
+            plain_sha256: self.plain_hash.as_ref().map(|hash| hash.to_bytes()).unwrap_or_default(),
+        }
+    }
+
+    /// Returns whether peers have the file as ciphertext.
+    pub const fn is_encrypted(&self) -> bool {
+        self.plain_hash.is_some()
+    }
+
+    /// Returns the hash of the bytes that a browser gets.
+    pub fn served_hash(&self) -> ContentHash {
+        self.plain_hash.as_deref().copied().unwrap_or(self.hash)
+    }
+
+    /// Returns how many bytes a browser gets.
+    pub const fn served_size(&self) -> u64 {
+        if self.is_encrypted() { self.size.saturating_sub(ENCRYPTION_BYTES) } else { self.size }
     }
 
     pub(super) fn is_fine(&self) -> bool {

@@ -14,6 +14,7 @@ use loop_proto::{
 
 use super::{
     aside,
+    content::ContentFile,
     forum::Forum,
     old_plaintext::OldPlaintext,
     record::Record,
@@ -83,11 +84,12 @@ impl HubState {
         self.old_plaintext.has_old_users || !self.old_plaintext.peers.is_empty()
     }
 
-    /// Returns whether any forum or retained record depends on the key. It scans all of them.
+    /// Returns whether any forum, retained record or image depends on the key. It scans all of them.
     #[doc(hidden)]
     pub fn has_ciphertext(&self) -> bool {
         self.forums().any(|forum| self.rows_ever_encrypted(forum) != EncryptedRows::None)
             || self.records_after(0).any(|record| record.has_ciphertext())
+            || self.uploads.iter().flat_map(|(_, image)| image.files()).any(ContentFile::is_encrypted)
     }
 }
 

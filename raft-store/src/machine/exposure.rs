@@ -9,10 +9,10 @@ impl HubState {
     #[doc(hidden)]
     pub fn exposure(&self) -> Exposure {
         let lacks_key = self.message_key().is_none();
+        let hides_images = self.needs_trusted_peer(None) || self.needs_image_encryption(None);
         Exposure {
-            new_messages: lacks_key,
+            new_messages: lacks_key || !hides_images,
             old_messages: lacks_key || self.has_old_plaintext(),
-            images: !self.needs_trusted_peer(None),
         }
     }
 }

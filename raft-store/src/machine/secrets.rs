@@ -82,6 +82,8 @@ impl HubState {
             trusted_peers: trusted.map(|peer| peer.id.get()).collect(),
             has_archive: self.has_archive(),
             peers_with_former_key: self.secrets.former_archives.iter().map(|former| former.peer_id).collect(),
+            // Only a hub knows this, from its peers' connections.
+            peers_with_archive_set_aside: Vec::new(),
         }
     }
 

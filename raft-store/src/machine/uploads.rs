@@ -11,7 +11,6 @@ use std::{
 
 use imbl::{OrdMap, OrdSet};
 use loop_proto::{
-    content::ContentHash,
     ids::{ForumId, HubTime, MessageId, PeerId},
     uploads::{NAMED_MAX, UPLOAD_BYTES_MAX, UploadName, Variant},
     v1,
@@ -410,19 +409,14 @@ impl Upload {
 
     /// The same as a message.
     pub fn to_wire(&self, name: UploadName) -> v1::Upload {
-        let file = |file: &ContentFile| v1::UploadFile {
-            sha256: file.hash.to_bytes(),
-            size: file.size,
-            holders: file.holders.iter().map(|peer| peer.get()).collect(),
-        };
         let message = |(message, forum): (&MessageId, &ForumId)| v1::NamingMessage {
             message_id: message.get(),
             forum_id: forum.get(),
         };
         v1::Upload {
             name: Some(name.to_wire()),
-            small: Some(file(&self.small)),
-            large: Some(file(&self.large)),
+            small: Some(self.small.to_image()),
+            large: Some(self.large.to_image()),
             stored_at_ms: self.stored_at.0,
             forums: self.forums.iter().map(|forum| forum.get()).collect(),
             messages: self.messages.iter().map(message).collect(),
@@ -445,8 +439,8 @@ impl Upload {
     /// The same picture, which is also named wherever `other` is. It is on the peers of `other`, who have just got it.
     pub(super) fn merged(mut self, other: Self) -> Self {
         for (known, new) in [(&mut self.small, other.small), (&mut self.large, other.large)] {
-            if (known.hash, known.size) == (new.hash, new.size) {
-                known.holders = new.holders;
+            if (known.served_hash(), known.served_size()) == (new.served_hash(), new.served_size()) {
+                *known = new;
             }
         }
         let mut forums = other.forums;
@@ -481,7 +475,7 @@ impl Upload {
     }
 
     fn bytes(&self) -> u64 {
-        self.small.size + self.large.size
+        self.small.served_size() + self.large.served_size()
     }
 
     pub(super) fn is_fine(&self) -> bool {
@@ -510,16 +504,9 @@ pub(super) fn names(wire: &[v1::UploadName]) -> Result<BTreeSet<UploadName>, &'s
 }
 
 fn fits(small: &ContentFile, large: &ContentFile) -> bool {
-    small.is_fine() && large.is_fine() && small.size + large.size <= UPLOAD_BYTES_MAX
+    small.is_fine() && large.is_fine() && small.served_size() + large.served_size() <= UPLOAD_BYTES_MAX
 }
 
 fn file(wire: Option<&v1::UploadFile>) -> Result<ContentFile, &'static str> {
-    let wire = wire.ok_or("file")?;
-    let holders: Option<Vec<PeerId>> = wire.holders.iter().map(|raw| PeerId::new(*raw)).collect();
-    Ok(ContentFile {
-        hash: ContentHash::from_bytes(&wire.sha256).ok_or("sha256")?,
-        size: wire.size,
-        kind: v1::ContentType::Jpeg,
-        holders: holders.ok_or("holders")?,
-    })
+    ContentFile::of_image(wire.ok_or("file")?)
 }

@@ -254,7 +254,12 @@ fn an_image_in_a_locked_forum_is_not_published() {
         [(level::KNOWN, "", false), (level::KNOWN, "x", true), (level::CIRCLE, "x", false)]
     {
         let mut story = at_level(level);
-        let file = Some(v1::UploadFile { sha256: vec![1; 32].into(), size: 1000, holders: vec![1] });
+        let file = Some(v1::UploadFile {
+            sha256: vec![1; 32].into(),
+            size: 1000,
+            holders: vec![1],
+            ..Default::default()
+        });
         let upload =
             v1::StoreUpload { session_id: "abc".into(), number: 1, small: file.clone(), large: file };
         run(&mut story, Body::StoreUpload(upload));

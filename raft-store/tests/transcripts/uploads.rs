@@ -3,7 +3,7 @@
 use expect_test::expect;
 use loop_proto::{
     ids::PeerId,
-    uploads::{UPLOAD_BYTES_MAX, UploadName, Variant},
+    uploads::{ENCRYPTION_BYTES, UPLOAD_BYTES_MAX, UploadName, Variant},
     v1::{self, Endpoint, RejectionCode, command::Body, outcome::Kind},
 };
 use loop_raft_store::machine::{Bounds, level, uploads::UploadLimit};
@@ -14,7 +14,12 @@ use crate::{
 };
 
 fn picture(number: u64) -> v1::StoreUpload {
-    let file = |hash| v1::UploadFile { sha256: vec![hash; 32].into(), size: 1000, holders: vec![1, 3] };
+    let file = |hash| v1::UploadFile {
+        sha256: vec![hash; 32].into(),
+        size: 1000,
+        holders: vec![1, 3],
+        ..Default::default()
+    };
     v1::StoreUpload { session_id: "abc".into(), number, small: Some(file(1)), large: Some(file(2)) }
 }
 
@@ -193,7 +198,8 @@ fn another_peer_is_counted_on_for_a_picture_that_too_few_have() {
     upload(&mut story, 1);
     let mut hold = |hash: u8, peer_id, instead_of| {
         let path = UploadName { user: 414, number: 1 }.path(Variant::Small);
-        let command = v1::HoldContent { path, sha256: vec![hash; 32].into(), peer_id, instead_of };
+        let command =
+            v1::HoldContent { path, sha256: vec![hash; 32].into(), peer_id, instead_of, encrypted: None };
         let told = story.command("hold", request_id("hold"), Body::HoldContent(command));
         let held = |peer| story.state.uploads().held_by(PeerId::new(peer).unwrap()).count();
         (refused(&told), [1, 2, 3].map(held))
@@ -208,12 +214,51 @@ fn another_peer_is_counted_on_for_a_picture_that_too_few_have() {
 }
 
 #[test]
+fn only_its_own_ciphertext_replaces_the_file_of_a_picture() {
+    let name = UploadName { user: 414, number: 1 };
+    for (level, plain_hash, is_replaced) in [
+        (level::SAFE_DEFAULTS, 1, true),
+        (level::SAFE_DEFAULTS, 2, false),
+        (level::SAFE_DEFAULTS - 1, 1, false),
+    ] {
+        let mut story = Story::with_a_forum(Bounds::STANDARD).at_level(level);
+        upload(&mut story, 1);
+        let encrypted = Some(v1::UploadFile {
+            sha256: vec![7; 32].into(),
+            size: 1000 + ENCRYPTION_BYTES,
+            holders: vec![1],
+            plain_sha256: vec![plain_hash; 32].into(),
+        });
+        let path = name.path(Variant::Small);
+        let command =
+            v1::HoldContent { path, sha256: vec![1; 32].into(), peer_id: 1, instead_of: 0, encrypted };
+        story.propose("encrypt", Body::HoldContent(command));
+
+        let file = story.state.uploads().get(name, Variant::Small).unwrap();
+        assert_eq!(
+            (file.hash.0[0] == 7, file.holders.len() == 1),
+            (is_replaced, is_replaced),
+            "at level {level}"
+        );
+        assert_eq!((file.served_hash().0, file.served_size()), ([1; 32], 1000));
+        assert_eq!(story.state.uploads().usage_of(414), (1, 2000));
+        assert_eq!(story.state.has_ciphertext(), is_replaced);
+    }
+}
+
+#[test]
 fn a_peer_that_has_lost_a_picture_leaves_its_holders_unless_it_is_the_last() {
     let mut story = Story::with_a_forum(Bounds::STANDARD).at_newest_level();
     upload(&mut story, 1);
     for peer_id in [1, 1, 2, 3] {
         let path = UploadName { user: 414, number: 1 }.path(Variant::Small);
-        let command = v1::HoldContent { path, sha256: vec![1; 32].into(), peer_id, instead_of: peer_id };
+        let command = v1::HoldContent {
+            path,
+            sha256: vec![1; 32].into(),
+            peer_id,
+            instead_of: peer_id,
+            encrypted: None,
+        };
         story.propose("lose", Body::HoldContent(command));
         let held = |peer| story.state.uploads().count_held_by(PeerId::new(peer).unwrap());
         assert_eq!([1, 2, 3].map(held), [1, 0, 2], "after p{peer_id}");

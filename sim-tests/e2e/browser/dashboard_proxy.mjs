@@ -47,6 +47,9 @@ export async function worksBehindNginx(browser, server) {
       assert.equal(nginx.exitCode, null);
       await sleep(50);
     }
+    for (const path of ['metrics', 'readyz']) {
+      assert.equal((await context.request.get(home + path)).status(), 403, `${path} needs no login, so the proxy must not publish it`);
+    }
     const page = await context.newPage();
     /** @type {string[]} */
     const strays = [];

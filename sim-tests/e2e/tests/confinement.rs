@@ -1,5 +1,7 @@
 //! What is confined is in no volunteer's folder, and all else is.
 
+use std::fs;
+
 use anyhow::{Context, Result, anyhow, ensure};
 use loop_sim_tests::{
     damage::copy_folder,
@@ -10,7 +12,7 @@ use loop_sim_tests::{
 };
 use serde_json::{Value, json};
 
-use crate::erasure::files_with;
+use crate::{erasure::files_with, moving::sha256_of, restores::back_up};
 
 /// A text or an image, as files have it.
 type Marker = Vec<u8>;
@@ -181,7 +183,8 @@ async fn older_messages_are_encrypted_when_a_confinement_ends_and_when_a_forum_g
     guest.call("POST messages", json!({"forum": forum, "text": "private1zq", "to_staff": true})).await?;
     guest.write(&forum, "public2zq").await?;
     owner.write("locked", "locked3zq").await?;
-    assert_apart(&volunteers, &[&locked], &[&private, &public]).await;
+    let (_, image, path) = show(&owner, "locked", 4, json!({})).await?;
+    assert_apart(&volunteers, &[&locked, &image], &[&private, &public]).await;
     hub.done(&format!("confine site {site} --off")).await?;
     assert_apart(&volunteers, &[&public], &[&private]).await;
 
@@ -206,6 +209,14 @@ async fn older_messages_are_encrypted_when_a_confinement_ends_and_when_a_forum_g
     assert_apart(&volunteers, &[&public], &[&private, &locked]).await;
     assert!(owner.read(&forum).await?.concat().contains("private1zq"));
     assert!(owner.read("locked").await?.concat().contains("locked3zq"));
+
+    eventually("the image is encrypted too", PATIENCE, || async {
+        hub.hubctl("erase wait --for 5s").await?;
+        ensure!(!has(&volunteers, &image), "a volunteer can see it");
+        Ok(())
+    })
+    .await;
+    assert_eq!(fetch(&hub.url, &path).await?, image);
     Ok(())
 }
 
@@ -244,5 +255,61 @@ async fn recovery_opens_no_forum_of_a_site_for_members() -> Result<()> {
         hub.done(&format!("confine show --name {}", forums[1])).await?["confinement"]["confined"],
         true
     );
+    Ok(())
+}
+
+async fn without_trusted_peer() -> Result<(Installation, Installation)> {
+    let mut hub = Installation::hub()?;
+    hub.start("--standalone --anchor false")?;
+    hub.until("the hub answers", "peers", |_| true).await;
+    let volunteer = hub.add_volunteer("ann").await?;
+    hub.until("the volunteer has come", "peers", |said| said["peers"][0]["connected_to_hub"] == 1).await;
+    Ok((hub, volunteer))
+}
+
+/// Counts the files that a peer keeps for the hubs, and those of them that are JPEGs.
+fn count_files(peer: &Installation) -> Result<(usize, usize)> {
+    let files = fs::read_dir(peer.data_dir().join("content"))?;
+    let contents: Vec<Vec<u8>> = files.map(|file| fs::read(file?.path())).collect::<Result<_, _>>()?;
+    Ok((contents.len(), contents.iter().filter(|bytes| bytes.starts_with(b"\xff\xd8\xff")).count()))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn without_a_trusted_peer_volunteers_get_images_only_encrypted() -> Result<()> {
+    let (hub, volunteer) = without_trusted_peer().await?;
+    let (ann, ben) = (Person::new(&hub.url, "Ann", 1)?, Person::new(&hub.url, "Ben", 2)?);
+    let public = show(&ben, "lobby", 1, json!({})).await?;
+    let private = show(&ann, "lobby", 2, json!({"to": ben.user().await?})).await?;
+    upload(&hub.url, &ann.session, &noise(3)?).await.map_err(|told| anyhow!(told))?;
+    let (files, jpegs) = count_files(&volunteer)?;
+    assert!(files >= 3 && jpegs == 0, "{jpegs} of {files}");
+    let notice = hub.hubctl("invite --owner dan").await?.out;
+    assert!(notice.contains("encrypted,") && !notice.contains("images"), "{notice}");
+
+    // Browsers that share an image check it against this hash.
+    let read = ann.call("GET messages?forum=lobby", "").await?;
+    let messages = read["messages"].as_array().context("no messages")?;
+    let described =
+        messages.iter().map(|message| &message["images"][0]).find(|image| image["path"] == public.2);
+    let described = described.context("the public image is not described")?;
+    let folder = tempfile::tempdir()?;
+    let jpeg = folder.path().join("public.jpg");
+    fs::write(&jpeg, &public.1)?;
+    assert_eq!(described["sha256"], sha256_of(&jpeg)?.to_string());
+    assert_eq!(described["size"], public.1.len());
+
+    // A backup has the JPEGs, also after a rotation, and a restore encrypts the private ones again.
+    hub.done("rotate --yes").await?;
+    let backup = back_up(&hub, folder.path(), "backup").await?;
+    let (new, new_volunteer) = without_trusted_peer().await?;
+    new.done(&format!("restore {backup} --drill")).await?;
+    for (_, image, path) in [&public, &private] {
+        assert_eq!(&fetch(&new.url, path).await?, image);
+    }
+    assert!(!has(&[new_volunteer], &private.1));
+
+    hub.done(&format!("erase image {} --yes", private.2)).await?;
+    let refusal = upload(&hub.url, &ann.session, &noise(2)?).await.unwrap_err();
+    assert!(refusal.contains("cannot be shared again"), "{refusal}");
     Ok(())
 }

@@ -235,7 +235,10 @@ async fn people_find_the_same_on_the_original_a_restore_and_a_recovery() -> Resu
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_repair_keeps_an_image_that_is_newer_than_the_backup() -> Result<()> {
-    let mut hub = Installation::standalone().await?;
+    let mut hub = Installation::hub()?;
+    // `plugin-texts on` needs a listed peer. No peer gets this id.
+    hub.start("--standalone --plugin-peers p99")?;
+    hub.ready().await;
     let folder = tempfile::tempdir()?;
     let ann = Person::new(&hub.url, "Ann", 1)?;
     ann.write("tea", "before").await?;

@@ -3,7 +3,8 @@
 use std::{fs, path::Path, process::Command};
 
 use anyhow::{Context, Result, ensure};
-use loop_proto::ids::ForumKey;
+use loop_admin::Admin;
+use loop_proto::{content::ContentHash, ids::ForumKey, v1};
 use loop_sim_tests::{
     client::client,
     expect::eventually,
@@ -229,6 +230,27 @@ async fn moves_out(hub: &Installation, folder: &Path) -> Result<()> {
     Ok(())
 }
 
+pub fn sha256_of(file: &Path) -> Result<ContentHash> {
+    let said = String::from_utf8(Command::new("sha256sum").arg(file).output()?.stdout)?;
+    said.split(' ').next().and_then(ContentHash::from_hex).context("sha256sum has failed")
+}
+
+/// Publishes the files of a folder under `/chat/images/im`, whatever their names are.
+async fn publish_as_an_earlier_release(hub: &Installation, dir: &Path) -> Result<()> {
+    let (hubs, token) = loop_admin::credentials(&[], None, Some(&hub.data_dir()))?;
+    let admin = Admin::new(&hubs, PATIENCE)?.with_token(token.context("no token")?)?;
+    for file in fs::read_dir(dir)? {
+        let file = file?;
+        let (path, bytes) =
+            (format!("/chat/images/im/{}", file.file_name().display()), fs::read(file.path())?);
+        let hash = sha256_of(&file.path())?;
+        let v1::UploadFile { sha256, size, holders, .. } =
+            admin.upload_content(&path, hash, bytes.into()).await?;
+        admin.publish_content(vec![v1::ContentEntry { path, sha256, size, r#type: 0, holders }]).await?;
+    }
+    Ok(())
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn published_images_of_imported_messages_become_uploads() -> Result<()> {
     let hub = Installation::standalone().await?;
@@ -239,8 +261,14 @@ async fn published_images_of_imported_messages_become_uploads() -> Result<()> {
     let published =
         async || anyhow::Ok(hub.hubctl("static list").await?.out.matches("/images/im/upl").count());
 
-    // No message shows them yet, so they are published as an earlier release did it.
-    assert_exit(&hub, &publish, 0, "warning: 6 files look like images").await?;
+    // No message shows them yet, so nobody can tell whether they are private.
+    let refused = hub.hubctl(&publish).await?;
+    assert!(refused.code != Some(0) && refused.err.contains("6 files look like images"), "{refused:?}");
+    assert_eq!(published().await?, 0);
+    let refused = hub.hubctl("plugin-texts on").await?;
+    assert!(refused.code != Some(0) && refused.err.contains("--plugin-peers"), "{refused:?}");
+
+    publish_as_an_earlier_release(&hub, &folder.path().join("images/im")).await?;
     for step in ["import server.sql --time-zone UTC", "export --for-hubs moving.loop"] {
         let mut convert = Command::new(binary("loop-peer"));
         let said = convert

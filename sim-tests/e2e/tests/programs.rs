@@ -120,7 +120,8 @@ async fn operators_take_part(system: &System, forum: &str) -> Result<()> {
         "{told:?}"
     );
     assert_eq!(hubctl::ask(system, 2, &format!("forum tail f{id} --limit 2")).await?.out, told.out);
-    assert!(hubctl::ask(system, 2, "forum tail mistyped").await?.err.contains("no forum has this name"));
+    let mistyped = hubctl::ask(system, 2, "forum tail mistyped").await?;
+    assert!(mistyped.code != Some(0) && mistyped.err.contains("no forum has this name"), "{mistyped:?}");
     Ok(())
 }
 

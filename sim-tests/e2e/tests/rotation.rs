@@ -3,6 +3,7 @@
 use std::{
     fs,
     path::{Path, PathBuf},
+    time::Duration,
 };
 
 use anyhow::{Context, Result, ensure};
@@ -18,10 +19,15 @@ use loop_sim_tests::{
     hubctl::hubctl_showing,
     installation::{Installation, PATIENCE},
     site::Person,
+    system::binary,
 };
 use reqwest::{Method, StatusCode, redirect::Policy};
 use serde_json::{Value, json};
 use tempfile::TempDir;
+use tokio::{
+    process::Command,
+    time::{Instant, sleep},
+};
 
 use crate::{
     access::{create_club, sign_on, texts},
@@ -292,6 +298,61 @@ async fn lock_out(hubs: &[&Installation], desk: &mut Desk) -> Result<(Key, Loot,
     let (encrypted, read) = decrypt_folder(&awake, &loot.backup)?;
     assert!(encrypted == 2 && read.contains(EARLIER) && !read.contains(LATER), "{encrypted}: {read}");
     Ok((key, loot, [awake, asleep]))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_archive_that_the_former_key_opens_is_replaced_or_named() -> Result<()> {
+    let hub = Installation::standalone().await?;
+    let former_key = Key::of(&hub).await?;
+    let mut keeper = hub.add_volunteer("keeper").await?;
+    hub.done("archive wait").await?;
+    // A recovery or `reset-identity` leaves such a copy.
+    keeper.kill().await?;
+    let set_aside = keeper.data_dir().join("forgotten/archive-1");
+    fs::create_dir_all(&set_aside)?;
+    fs::rename(keeper.data_dir().join("archive"), set_aside.join("archive"))?;
+    keeper.start("")?;
+
+    // The rotation begins before the log has noted this peer's first copy.
+    let newcomer = hub.add_volunteer("newcomer").await?;
+    let until = Instant::now() + PATIENCE;
+    while !newcomer.data_dir().join("archive/head").exists() {
+        ensure!(Instant::now() < until, "the newcomer gets no archive");
+        sleep(Duration::from_millis(5)).await;
+    }
+    let rotated = hub.done("rotate --all --yes").await?;
+    assert_eq!(rotated["peers_with_former_key"], json!([2]), "{rotated}");
+    assert!(former_key.reveals(&newcomer, "").await.is_err());
+    assert!(!newcomer.data_dir().join("forgotten").exists());
+
+    let names_keeper =
+        |status: &Value| status.to_string().contains("an archive in the folder `forgotten` of p2 (keeper)");
+    let status = hub.hubctl("--json status").await?;
+    assert!(status.code != Some(0) && names_keeper(&status.json()?), "{status:?}");
+    hub.done("archive discard --yes").await?;
+    assert!(!set_aside.exists());
+    hub.until("status no longer names the keeper", "status", |status| !names_keeper(status)).await;
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_cluster_that_others_can_reach_is_not_founded_on_a_guessable_secret() -> Result<()> {
+    let hub = Installation::hub()?;
+    let check = async |more: &str| {
+        let mut command = Command::new(binary("loop-hub"));
+        command.args(["--standalone", "--check", "--data-dir"]).arg(hub.data_dir()).args(more.split(' '));
+        anyhow::Ok(command.output().await?)
+    };
+    let refused = check("--domain chat.example.org --group-secret our-secret-of-2026").await?;
+    assert!(
+        String::from_utf8_lossy(&refused.stderr).contains("could guess its --group-secret"),
+        "{refused:?}"
+    );
+    for flags in ["--domain chat.example.org", "--group-secret our-secret-of-2026"] {
+        let checked = check(flags).await?;
+        assert!(checked.status.success(), "{flags}: {checked:?}");
+    }
+    Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread")]

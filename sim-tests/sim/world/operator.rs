@@ -361,7 +361,7 @@ impl Operator {
     async fn show_file(&self, mut hub: AdminServiceClient<Channel>) -> Result<String, Status> {
         let sha256 = ContentHash::from_hex(FILE_SHA256).expect("a hash").to_bytes();
         let (path, size) = (FILE_PATH.to_owned(), FILE_BYTES as u64);
-        let head = v1::UploadHead { path: path.clone(), sha256: sha256.clone(), size };
+        let head = v1::UploadHead { path: path.clone(), sha256: sha256.clone(), size, ..Default::default() };
         let data = vec![b'x'; FILE_BYTES].into();
         let kinds = [upload_content_request::Kind::Head(head), upload_content_request::Kind::Data(data)];
         let pieces = futures::stream::iter(kinds.map(|kind| v1::UploadContentRequest { kind: Some(kind) }));

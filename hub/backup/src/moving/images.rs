@@ -237,7 +237,7 @@ impl Adoption<'_> {
             Some(v1::UploadFile {
                 sha256: hash_of(bytes).to_bytes(),
                 size: bytes.len() as u64,
-                holders: Vec::new(),
+                ..Default::default()
             })
         };
         let upload = v1::Upload {
@@ -309,8 +309,7 @@ async fn upload(admin: &Admin, Loaded { mut image, files }: Loaded) -> Result<v1
     let path = if image.public_in == 0 { UNNAMED_PATH.to_owned() } else { public_path_in(image.public_in) };
     let upload = image.upload.get_or_insert_default();
     for (file, bytes) in [&mut upload.small, &mut upload.large].into_iter().flatten().zip(files) {
-        file.holders =
-            patiently(true, || admin.upload_content(&path, hash_of(&bytes), bytes.clone())).await?;
+        *file = patiently(true, || admin.upload_content(&path, hash_of(&bytes), bytes.clone())).await?;
     }
     Ok(image)
 }

@@ -151,7 +151,7 @@ impl<'a> FileRestore<'a> {
         let done = (self.progress)("restoring published files", new.len() as u64);
         for some in new.chunks(FILES_PER_COMMAND_MAX) {
             let entries = stream::iter(some).map(async |entry| {
-                let v1::UploadFile { sha256, size, holders } =
+                let v1::UploadFile { sha256, size, holders, .. } =
                     self.upload(admin, &entry.path, &entry.file).await?;
                 Ok::<_, AdminError>(v1::ContentEntry {
                     path: entry.path.clone(),
@@ -194,8 +194,7 @@ impl<'a> FileRestore<'a> {
         let hash = ContentHash::from_hex(&blob.sha256)
             .ok_or_else(|| AdminError::Usage(format!("{} is named by no hash", file.display())))?;
         let bytes = Bytes::from(fs::read(&file).map_err(|error| folder::unreadable(&file, &error))?);
-        let holders = patiently(true, || admin.upload_content(path, hash, bytes.clone())).await?;
-        Ok(v1::UploadFile { sha256: hash.to_bytes(), size: blob.size, holders })
+        patiently(true, || admin.upload_content(path, hash, bytes.clone())).await
     }
 }
 
@@ -205,7 +204,7 @@ fn describe(entry: &Entry, image: &Image, key: &str) -> v1::Upload {
     let message = |id: &u32| v1::NamingMessage { message_id: *id, forum_id: 0 };
     let file = |blob: &Blob| {
         let sha256 = ContentHash::from_hex(&blob.sha256)?.to_bytes();
-        Some(v1::UploadFile { sha256, size: blob.size, holders: Vec::new() })
+        Some(v1::UploadFile { sha256, size: blob.size, ..Default::default() })
     };
     v1::Upload {
         name: name_of(entry),

@@ -210,7 +210,7 @@ async fn erase_imported_images(calls: &Calls, rows: &[CheckedRow]) -> Result<(),
     let mut files_of_others = BTreeSet::new();
     for (count, (name, upload)) in (1_usize..).zip(uploads.after(None)) {
         if !names.contains(&name) {
-            files_of_others.extend(upload.files().map(|file| file.hash));
+            files_of_others.extend(upload.files().map(|file| file.served_hash()));
         }
         if count.is_multiple_of(PORTION) {
             yield_now().await;
@@ -218,9 +218,9 @@ async fn erase_imported_images(calls: &Calls, rows: &[CheckedRow]) -> Result<(),
     }
 
     let shares_a_file = |name: &UploadName| {
-        uploads
-            .upload(*name)
-            .is_some_and(|image| image.files().iter().any(|file| files_of_others.contains(&file.hash)))
+        uploads.upload(*name).is_some_and(|image| {
+            image.files().iter().any(|file| files_of_others.contains(&file.served_hash()))
+        })
     };
     let (shared, unique): (Vec<_>, Vec<_>) = names.into_iter().partition(shares_a_file);
     erase_images(calls, &unique, true).await?;

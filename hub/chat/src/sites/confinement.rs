@@ -190,8 +190,7 @@ pub(super) async fn hand_down(cx: &Context<'_>, forums: &[ForumKey], is_desk: bo
 /// Whether an untrusted peer may get a new private message of a forum, or its images, unencrypted. `site` is the one that the forum
 /// is in, or would join.
 pub(super) fn is_readable_by_volunteers(state: &HubState, key: ForumKey, site: Option<Scope>) -> bool {
-    let exposure = state.exposure();
-    if !exposure.new_messages && !exposure.images {
+    if !state.exposure().new_messages {
         return false;
     }
     match state.forum_by_key(key).and_then(|id| state.forum(id)) {

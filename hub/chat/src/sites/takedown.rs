@@ -194,10 +194,10 @@ pub(super) async fn erase_image(cx: &Context<'_>, asked: v1::EraseImage) -> Repl
     let image = uploads
         .upload(name)
         .ok_or(SiteError::NotFound("there is no such image; it may have been deleted already"))?;
-    let hashes = image.files().map(|file| file.hash);
+    let hashes = image.files().map(|file| file.served_hash());
     let mut names = Vec::new();
     for (count, (other, upload)) in (1_usize..).zip(uploads.after(None)) {
-        names.extend(upload.files().iter().any(|file| hashes.contains(&file.hash)).then_some(other));
+        names.extend(upload.files().iter().any(|file| hashes.contains(&file.served_hash())).then_some(other));
         if count.is_multiple_of(PORTION) {
             yield_now().await;
         }

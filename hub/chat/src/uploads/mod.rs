@@ -18,7 +18,6 @@ use loop_hub_fleet::content::{Content, Upload, hash_of};
 use loop_hub_gateway::{CallError, UploadError};
 use loop_net::io::Io;
 use loop_proto::{
-    ids::PeerId,
     overload::Resource,
     session::IdempotencyKey,
     uploads::{UNNAMED_PATH, UploadName, Variant},
@@ -107,8 +106,13 @@ impl Uploads {
             body: jpeg.into(),
         });
         self.check_allowed([small.hash, large.hash])?;
-        let handed_out =
-            async { join!(self.content.hand_out_unleased(&small), self.content.hand_out_unleased(&large)) };
+        let [small, large] = [small, large].map(|file| self.content.stored_form(file));
+        let handed_out = async {
+            join!(
+                self.content.hand_out_unleased(&small.upload),
+                self.content.hand_out_unleased(&large.upload)
+            )
+        };
         let (with_small, with_large) =
             timeout_at(deadline, handed_out).await.map_err(|_| CallError::Timeout)?;
         if with_small.is_empty() || with_large.is_empty() {
@@ -118,14 +122,17 @@ impl Uploads {
             v1::StoreUpload {
                 session_id: session.to_owned(),
                 number,
-                small: Some(file(&small, &with_small)),
-                large: Some(file(&large, &with_large)),
+                small: Some(small.held_by(&with_small)),
+                large: Some(large.held_by(&with_large)),
             },
             deadline.saturating_duration_since(Instant::now()),
         );
         let v1::UploadStored { user_id: user } = stored.await.map_err(|error| not_stored(&error))?;
         let confirmed = async {
-            join!(self.content.confirm(&small, &with_small), self.content.confirm(&large, &with_large))
+            join!(
+                self.content.confirm(&small.upload, &with_small),
+                self.content.confirm(&large.upload, &with_large)
+            )
         };
         if timeout_at(deadline, confirmed).await != Ok((true, true)) {
             return Err(CallError::Timeout.into());
@@ -155,14 +162,6 @@ impl Uploads {
             }
         });
         checked.map_err(|(limit, most)| limit_reached(limit, most))
-    }
-}
-
-fn file(file: &Upload, holders: &[PeerId]) -> v1::UploadFile {
-    v1::UploadFile {
-        sha256: file.hash.to_bytes(),
-        size: file.body.len() as u64,
-        holders: holders.iter().map(|peer| peer.get()).collect(),
     }
 }
 

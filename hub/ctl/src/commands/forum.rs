@@ -95,6 +95,16 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
             ForumCommand::AcceptLoss { forum, yes } => return self.accept_loss(forum.0.get(), *yes).await,
             ForumCommand::Tail { name, limit, watch } => {
                 let (admin, forum) = self.by_id_or_name(name, false).await?;
+                match self.check_exists(&forum).await {
+                    Err(AdminError::NotFound(_)) if *watch && self.json => {}
+                    Err(AdminError::NotFound(_)) if *watch => {
+                        writeln!(
+                            self.env.err,
+                            "hubctl: no forum has this name yet; its first message will appear here"
+                        )?;
+                    }
+                    checked => checked?,
+                }
                 let tail = Tail { forum: &forum, limit: *limit, watch: *watch, json: self.json };
                 return tail.run(&admin, &mut self.env.out).await;
             }
@@ -158,12 +168,28 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
                 "hubctl: this is read as a forum's name; if you meant an id, type f{digits}"
             )?;
         }
-        // A mistyped name, or a title, would otherwise look like an empty forum.
-        if !exists && !self.json {
-            let next = if opens { "this message opens it" } else { "`hubctl forum list` shows the ids" };
-            writeln!(self.env.err, "hubctl: no forum has this name yet; {next}")?;
+        if !exists && !self.json && opens {
+            writeln!(self.env.err, "hubctl: no forum has this name yet; this message opens it")?;
         }
         Ok((self.admin.clone(), told(typed, &mut self.env.input)?))
+    }
+
+    /// Refuses a name that no forum has, because a typing mistake would look like an empty forum. No name stands for a forum that
+    /// was found by its id.
+    async fn check_exists(&self, name: &str) -> Result<(), AdminError> {
+        if name.is_empty() {
+            return Ok(());
+        }
+        let key = Which::Key(ForumKey::of_name(name.as_bytes()).0.to_vec().into());
+        // A forum that answers under another form of its name exists too.
+        if matches!(self.admin.forum(key).await, Err(AdminError::NotFound(_)))
+            && self.admin.messages(name, 1).await?.is_empty()
+        {
+            return Err(AdminError::NotFound(
+                "no forum has this name: `hubctl forum list` shows the ids".to_owned(),
+            ));
+        }
+        Ok(())
     }
 
     fn which(&mut self, id: Option<&ForumRef>, name: Option<&str>) -> Result<Which, AdminError> {

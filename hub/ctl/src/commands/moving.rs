@@ -88,12 +88,10 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
         if self.admin.status().await?.level < MOVES_LEVEL
             || !belong_to_an_import(&self.admin, &files, progress).await?
         {
-            writeln!(
-                self.env.err,
-                "warning: {count} files look like images of an AtomJump server, and are published: any volunteer may get them, and no \
-                 erasure removes them. `hubctl adopt-images` makes uploads of those that imported messages show"
-            )?;
-            return Ok(found);
+            return Err(AdminError::Impossible(format!(
+                "nothing was published, because {count} files look like images of an AtomJump server, which may be private. Import its \
+                 messages first, and then run `hubctl adopt-images DIR`. If everybody may see these files, give them other names"
+            )));
         }
 
         writeln!(

@@ -246,7 +246,7 @@ async fn upload_all(
     }
     let upload = |(hash, same): (ContentHash, Vec<Part>)| async move {
         let Some(first) = same.first() else { return Ok(Vec::new()) };
-        let holders = admin.upload_content(&first.path, hash, first.read()?).await?;
+        let holders = admin.upload_content(&first.path, hash, first.read()?).await?.holders;
         bar.inc(same.iter().map(Part::size).sum());
         Ok::<_, AdminError>(same.into_iter().map(|part| entry(part, &holders)).collect())
     };

@@ -85,9 +85,9 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
             let archive = until_answered(async || self.admin.archive(Action::Enable(true)).await).await?;
             view.recovery_key = Some(archive.recovery_key);
             view.is_archived = self.is_archived_soon(archive.written_index).await;
-            view.peers_with_former_key =
-                self.admin.rotate(scope, true).await.map(|now| now.peers_with_former_key).unwrap_or_default();
         }
+        // The new secrets must be printed even if this question fails. Peers may also keep copies while the archive is off.
+        view.note_former_key(&self.admin.rotate(scope, true).await.unwrap_or(effects));
         self.print(&view)
     }
 

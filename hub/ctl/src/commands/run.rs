@@ -109,7 +109,7 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
             Command::Tasks { forum, limit } => self.tasks(forum.map(|forum| forum.0.get()), *limit).await,
             Command::Ids => self.print(&NextIds::from(self.admin.ids().await?)),
             Command::Invitations { open, limit } => {
-                let view = InvitationsView::from(self.admin.invitations(*open, *limit).await?);
+                let view = InvitationsView::from(self.admin.page_of_invitations(*open, *limit).await?);
                 let (peers, names) = (view.peers(), self.names().await?);
                 self.print_titled(&Named::new(view, peers, &names)).await
             }

@@ -7,13 +7,16 @@ use serde_json::Value;
 
 use crate::{table::clean, view::Titles};
 
+/// A hub looks up so many titles for one request.
+const TITLES_AT_ONCE: usize = 1000;
+
 /// The titles of the forums that `view` mentions. A command does not fail for want of them: earlier hubs have none.
 pub async fn titles_in(admin: &Admin, view: &impl serde::Serialize) -> Titles {
     let ids = BTreeSet::from_iter(forum_ids("", &serde_json::to_value(view).unwrap_or_default()));
-    if ids.is_empty() {
-        return Titles::new();
+    let mut found = Vec::new();
+    for some in Vec::from_iter(ids).chunks(TITLES_AT_ONCE) {
+        found.extend(admin.forum_titles(some.to_vec()).await.unwrap_or_default());
     }
-    let found = admin.forum_titles(ids.into_iter().take(1000).collect()).await.unwrap_or_default();
     found.into_iter().map(|found| (found.forum_id, clean(&found.title))).collect()
 }
 

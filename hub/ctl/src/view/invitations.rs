@@ -5,12 +5,13 @@ use serde::Serialize;
 
 use super::{
     super::table::{Table, Width},
-    View, ago, dash, some, stage, way,
+    View, ago, dash, more, some, stage, way,
 };
 
 #[derive(Debug, Serialize)]
 pub struct InvitationsView {
     invitations: Vec<InvitationView>,
+    more: bool,
 }
 
 view! {
@@ -93,9 +94,12 @@ pub fn declined(info: &v1::InvitationInfo) -> Option<String> {
     })
 }
 
-impl From<Vec<v1::InvitationInfo>> for InvitationsView {
-    fn from(invitations: Vec<v1::InvitationInfo>) -> Self {
-        Self { invitations: invitations.into_iter().map(InvitationView::from).collect() }
+impl From<v1::ListInvitationsReply> for InvitationsView {
+    fn from(reply: v1::ListInvitationsReply) -> Self {
+        Self {
+            invitations: reply.invitations.into_iter().map(InvitationView::from).collect(),
+            more: reply.more,
+        }
     }
 }
 
@@ -126,7 +130,7 @@ impl View for InvitationsView {
         .sentences(&["STAGE, REASON"]);
         for invitation in &self.invitations {
             let InvitationView { stage, reason, waits_for, .. } = invitation;
-            let more = match (stage, reason) {
+            let progress = match (stage, reason) {
                 (Some(stage), _) => format!("{stage}: {waits_for}"),
                 (None, Some(reason)) => (*reason).to_owned(),
                 (None, None) => dash(waits_for),
@@ -140,10 +144,10 @@ impl View for InvitationsView {
                 invitation.status.to_owned(),
                 ago(invitation.invited_at_ms, now_ms),
                 ago(invitation.changed_at_ms, now_ms),
-                more,
+                progress,
             ]);
         }
-        table.render_within(width)
+        table.render_within(width) + more(self.more)
     }
 }
 
@@ -172,14 +176,17 @@ mod tests {
             waits_for: String::new(),
             ..open.clone()
         };
-        let view = InvitationsView::from(vec![open, rejected]);
+        let view =
+            InvitationsView::from(v1::ListInvitationsReply { invitations: vec![open, rejected], more: true });
         assert_eq!(view.peers(), [4, 2, 2, 4, 2]);
         let text = view.text_within(0, Width::WIDE);
-        for part in ["p2 → p4", "invited: waits for p4 to answer", "+ p4", "rejected", "its disk"] {
+        for part in
+            ["p2 → p4", "invited: waits for p4 to answer", "+ p4", "rejected", "its disk", "there are more"]
+        {
             assert!(text.contains(part), "{part:?} in {text}");
         }
         let json = serde_json::to_value(&view).unwrap();
         assert!(json["invitations"][1]["replaces"].is_null() && json["invitations"][1]["stage"].is_null());
-        assert!(InvitationsView::from(Vec::new()).text(0).contains("no invitation"));
+        assert!(InvitationsView::from(v1::ListInvitationsReply::default()).text(0).contains("no invitation"));
     }
 }

@@ -212,7 +212,10 @@ mod tests {
         fits(&PeersView::from(long_peers()));
         let open = long_invitation(v1::InvitationStatus::Accepted, v1::JoinStage::Seeding);
         let rejected = long_invitation(v1::InvitationStatus::Rejected, v1::JoinStage::Unspecified);
-        let view = InvitationsView::from(vec![open.clone(), rejected]);
+        let view = InvitationsView::from(v1::ListInvitationsReply {
+            invitations: vec![open.clone(), rejected],
+            more: true,
+        });
         let peers = view.peers();
         fits(&Named::new(view, peers, &names));
         let behind = long_invitation(v1::InvitationStatus::Accepted, v1::JoinStage::CatchingUp);
@@ -308,7 +311,7 @@ mod tests {
             received_at_ms: 1,
             ..Default::default()
         };
-        fits(&TasksView::from(vec![task]));
+        fits(&TasksView::from(v1::ListTasksReply { tasks: vec![task], more: true }));
         let replica = |peer_id| v1::ReplicaDigest {
             peer_id,
             digest: vec![0xab; 32].into(),

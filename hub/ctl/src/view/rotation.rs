@@ -1,5 +1,7 @@
 //! Who will notice a rotation, and what is left to do after it.
 
+use std::collections::BTreeSet;
+
 use loop_proto::{v1, words::counted};
 use serde::Serialize;
 
@@ -123,6 +125,12 @@ impl RotationView {
             next: next.into_iter().flatten().collect(),
         }
     }
+
+    /// Names the peers on which the former recovery key still opens something.
+    pub fn note_former_key(&mut self, now: &v1::RotateReply) {
+        let peers = now.peers_with_former_key.iter().chain(&now.peers_with_archive_set_aside);
+        self.peers_with_former_key = Vec::from_iter(BTreeSet::from_iter(peers.copied()));
+    }
 }
 
 impl View for RotationView {
@@ -134,18 +142,20 @@ impl View for RotationView {
             );
         }
         if let Some(key) = &self.recovery_key {
-            let peers =
-                Vec::from_iter(self.peers_with_former_key.iter().map(|peer| format!("p{peer}"))).join(", ");
             let mut advice = "Keep it away from this machine.".to_owned();
             if !self.is_archived {
                 advice += " No peer has the new archive yet, so keep the former key too, until `hubctl archive wait` ends.";
             }
-            if !peers.is_empty() {
-                advice += &format!(
-                    " The former key still opens the archive on {peers}. `hubctl status` says when that has ended."
-                );
-            }
             text += &format!("\nThis is the new recovery key:\n\n{key}\n\n{}", width.wrap(&advice, 0));
+        }
+        if !self.peers_with_former_key.is_empty() {
+            let peers =
+                Vec::from_iter(self.peers_with_former_key.iter().map(|peer| format!("p{peer}"))).join(", ");
+            let notice = format!(
+                "The former key still opens the archive on {peers}. `hubctl status` says what ends that. A removed peer keeps its copy \
+                 until its owner deletes it."
+            );
+            text += &format!("\n{}", width.wrap(&notice, 0));
         }
         text + &section("Next:", self.next.iter().cloned(), width)
     }

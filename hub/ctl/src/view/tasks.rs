@@ -5,12 +5,13 @@ use serde::Serialize;
 
 use super::{
     super::table::{Table, Width},
-    View, ago,
+    View, ago, more,
 };
 
 #[derive(Debug, Serialize)]
 pub struct TasksView {
     tasks: Vec<TaskView>,
+    more: bool,
 }
 
 view! {
@@ -24,9 +25,9 @@ view! {
     }
 }
 
-impl From<Vec<v1::TaskInfo>> for TasksView {
-    fn from(tasks: Vec<v1::TaskInfo>) -> Self {
-        Self { tasks: tasks.into_iter().map(TaskView::from).collect() }
+impl From<v1::ListTasksReply> for TasksView {
+    fn from(reply: v1::ListTasksReply) -> Self {
+        Self { tasks: reply.tasks.into_iter().map(TaskView::from).collect(), more: reply.more }
     }
 }
 
@@ -54,6 +55,6 @@ impl View for TasksView {
                 ago(task.received_at_ms, now_ms),
             ]);
         }
-        table.render()
+        table.render() + more(self.more)
     }
 }

@@ -4,6 +4,7 @@ use std::{ops::Range, time::Duration};
 
 use bytes::Bytes;
 use futures::future::join_all;
+use loop_atomjump::encryption::is_encrypted_file;
 use loop_proto::{
     content::{ContentHash, HOLDERS_MAX, KEPT_MAX},
     ids::PeerId,
@@ -14,6 +15,7 @@ use loop_raft_store::machine::{ContentFile, HubState, Peer, PeerState};
 use tokio::time::{Instant, sleep};
 
 use super::{
+    copies::file_at,
     parts::{AskError, Content, PIECE_WITHIN},
     piece_size,
 };
@@ -120,7 +122,7 @@ impl Content {
     /// `None`: nobody has kept it, but somebody who was slow or not connected may.
     async fn try_hand_out(&self, upload: &Upload, lease: bool, within: Duration) -> Option<Vec<PeerId>> {
         let mut missed_a_peer = !self.has_peers();
-        let mut candidates = self.candidates(&upload.path, upload.body.len() as u64);
+        let mut candidates = self.log.read(|state| self.candidates_for(state, upload));
         self.spare_crowded(&mut candidates, upload.body.len() as u64);
         self.shuffle(&mut candidates);
         let mut kept: Vec<Candidate> = Vec::new();
@@ -211,6 +213,19 @@ impl Content {
     /// Peers that may be asked to keep the file of this path and size.
     fn candidates(&self, path: &str, size: u64) -> Vec<Candidate> {
         self.log.read(|state| self.candidates_in(state, path, size))
+    }
+
+    /// Returns the peers that may be asked to keep a new file.
+    fn candidates_for(&self, state: &HubState, upload: &Upload) -> Vec<Candidate> {
+        // The last trusted peer may have left since the file was prepared for it.
+        let is_too_plain = upload.path == UNNAMED_PATH
+            && !is_encrypted_file(&upload.body)
+            && state.needs_image_encryption(None);
+        if is_too_plain {
+            Vec::new()
+        } else {
+            self.candidates_in(state, &upload.path, upload.body.len() as u64)
+        }
     }
 
     fn candidates_in(&self, state: &HubState, path: &str, size: u64) -> Vec<Candidate> {
@@ -307,10 +322,12 @@ pub(crate) fn image_room(state: &HubState, peer: PeerId, at: &PeerLocation) -> O
     status.image_room.or((listed < UNPAGED_FILES_MAX).then_some(u64::MAX))
 }
 
-/// Whether only trusted peers may get the file at this path.
+/// Whether only trusted peers may get the file at this path. That is also so while it waits for its encryption.
 pub(super) fn needs_trusted_peer(state: &HubState, path: &str) -> bool {
     let image = UploadName::of_path(path).and_then(|(name, _)| state.uploads().upload(name));
+    let is_plain = image.is_some() && file_at(state, path).is_some_and(|file| !file.is_encrypted());
     (image.is_some() || path == UNNAMED_PATH) && state.needs_trusted_peer(image)
+        || is_plain && state.needs_image_encryption(image)
 }
 
 /// Takes as many of the candidates as are missing, those first whose owners have none yet. All who came by the hubs' token alone are taken

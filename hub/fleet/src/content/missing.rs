@@ -168,6 +168,7 @@ impl Content {
             sha256: file.hash.to_bytes(),
             peer_id: peer.get(),
             instead_of: instead_of.map_or(0, PeerId::get),
+            encrypted: None,
         };
         let outcome = self.log.propose(command::Body::HoldContent(hold), PROPOSE_WITHIN).await;
         if !matches!(outcome, Ok(_) | Err(ProposeError::Rejected(_))) {

@@ -5,6 +5,7 @@
 
 mod check;
 mod copies;
+mod encryption;
 mod fetch;
 mod give;
 mod missing;
@@ -15,6 +16,7 @@ mod report_quota;
 mod returned;
 
 pub use copies::{COPIES_MIN, file_at, files_held, short_of_copies};
+pub use encryption::StoredForm;
 pub use give::Upload;
 pub(crate) use give::image_room;
 pub use parts::{Content, hash_of};

@@ -226,6 +226,7 @@ async fn move_one(cx: &LeaderContext, Due { path, file, planned }: Due) -> Outco
             sha256: file.hash.to_bytes(),
             peer_id: peer.get(),
             instead_of: instead_of.map_or(0, PeerId::get),
+            encrypted: None,
         };
         // It may have been taken all the same. The release goes by what the log says.
         if cx.log.propose(command::Body::HoldContent(hold), TRIED_FOR).await.is_err() {

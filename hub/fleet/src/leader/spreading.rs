@@ -1,5 +1,5 @@
 //! Has files put on other peers that too few have left, or no anchor has: published ones, and pictures that people have shared. Takes
-//! restricted pictures from untrusted peers.
+//! restricted pictures from untrusted peers, or else replaces them there by their ciphertext.
 //!
 //! A portion of them is looked at at a time. Whoever is away for a while counts, as for forums: volunteers come and go.
 
@@ -52,7 +52,7 @@ const AT_ONCE: usize = 3;
 /// How long one of them may take.
 const COPY_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// A file that too few peers have.
+/// A file that too few peers have, or that the wrong ones can read.
 #[derive(Debug, PartialEq, Eq)]
 struct Due {
     path: String,
@@ -65,6 +65,8 @@ struct Due {
     kept_by: Option<PeerId>,
     /// Peers that have no room for it.
     full: Vec<PeerId>,
+    /// Its ciphertext is to replace it on all peers.
+    needs_encryption: bool,
 }
 
 /// The peers, as they matter to files.
@@ -184,10 +186,15 @@ impl Spreading {
         let pictures = state.uploads().after(self.picture).map(|(name, picture)| {
             let holders = if state.needs_trusted_peer(Some(picture)) { of_restricted } else { holders };
             let sizes = [(Variant::Small, &picture.small), (Variant::Large, &picture.large)];
-            (
-                name,
-                sizes.into_iter().filter_map(|(size, file)| holders.due(|| name.path(size), file)).collect(),
-            )
+            let needs_encryption = state.needs_image_encryption(Some(picture));
+            let due = |(size, file): (Variant, &ContentFile)| {
+                if needs_encryption && !file.is_encrypted() {
+                    holders.due_for_encryption(name.path(size), file)
+                } else {
+                    holders.due(|| name.path(size), file)
+                }
+            };
+            (name, sizes.into_iter().filter_map(due).collect())
         });
         self.picture = look_at(pictures, &mut found);
         found
@@ -227,6 +234,12 @@ fn look_at<K>(files: impl Iterator<Item = (K, Vec<Due>)>, found: &mut Vec<Due>) 
 }
 
 impl Holders {
+    fn due_for_encryption(&self, path: String, file: &ContentFile) -> Option<Due> {
+        let is_reachable = file.holders.iter().any(|peer| self.connected.contains(peer));
+        (is_reachable && !self.takers.is_empty())
+            .then(|| Due { needs_encryption: true, ..Due::new(path, file) })
+    }
+
     fn due(&self, path: impl FnOnce() -> String, file: &ContentFile) -> Option<Due> {
         let holders = || file.holders.iter().copied();
         let staying = || holders().filter(|peer| !self.leaving.contains(peer));
@@ -250,14 +263,7 @@ impl Holders {
         if !(is_short || lacks_anchor) {
             let instead_of = Some(holders().find(|peer| self.forbidden.contains(peer))?);
             let kept_by = Some(staying().find(|peer| self.connected.contains(peer))?);
-            return Some(Due {
-                path: path(),
-                file: file.clone(),
-                instead_of,
-                to_anchor: false,
-                kept_by,
-                full: Vec::new(),
-            });
+            return Some(Due { instead_of, kept_by, ..Due::new(path(), file) });
         }
         if !holders().any(|peer| self.connected.contains(&peer)) {
             return None;
@@ -269,22 +275,55 @@ impl Holders {
         for anchor in self.anchors.iter().filter(|anchor| can_take(anchor)) {
             self.spaces.borrow_mut().entry(*anchor).and_modify(|space| space.used += file.size);
         }
-        Some(Due { path: path(), file: file.clone(), instead_of, to_anchor: !is_short, kept_by: None, full })
+        Some(Due { instead_of, to_anchor: !is_short, full, ..Due::new(path(), file) })
     }
 }
 
 impl Due {
+    /// Asks for one more copy of a file, on any peer.
+    fn new(path: String, file: &ContentFile) -> Self {
+        Self {
+            path,
+            file: file.clone(),
+            instead_of: None,
+            to_anchor: false,
+            kept_by: None,
+            full: Vec::new(),
+            needs_encryption: false,
+        }
+    }
+
     /// Whether an untrusted peer loses an image by it that it should not have.
     fn is_withdrawal(&self, state: &HubState) -> bool {
         let is_restricted =
             || UploadName::of_path(&self.path).is_some_and(|(name, _)| state.is_restricted_name(name));
-        self.instead_of.is_some_and(|peer| !state.is_trusted(peer)) && is_restricted()
+        self.needs_encryption
+            || self.instead_of.is_some_and(|peer| !state.is_trusted(peer)) && is_restricted()
     }
+}
+
+/// Returns whether peers are now counted on for the file's ciphertext.
+async fn encrypt(cx: &LeaderContext, path: String, file: &ContentFile) -> bool {
+    let Ok(Some(encrypted)) = timeout(COPY_TIMEOUT, cx.content.hand_out_encrypted(&path, file)).await else {
+        tracing::debug!("no peer takes the ciphertext of a private image");
+        return false;
+    };
+    let hold = v1::HoldContent {
+        path,
+        sha256: file.hash.to_bytes(),
+        peer_id: encrypted.holders[0],
+        instead_of: 0,
+        encrypted: Some(encrypted),
+    };
+    cx.log.propose(command::Body::HoldContent(hold), TRIED_FOR).await.is_ok()
 }
 
 /// Whether another peer is counted on now. Not tried again here: the next round finds it once more.
 async fn copy(cx: &LeaderContext, due: Due) -> bool {
-    let Due { path, file, instead_of, to_anchor, kept_by, full } = due;
+    let Due { path, file, instead_of, to_anchor, kept_by, full, needs_encryption } = due;
+    if needs_encryption {
+        return encrypt(cx, path, &file).await;
+    }
     let copying = async {
         match kept_by {
             Some(peer) => cx.content.bring(&path, &file, peer).await?.then_some(peer),
@@ -301,6 +340,7 @@ async fn copy(cx: &LeaderContext, due: Due) -> bool {
         sha256: file.hash.to_bytes(),
         peer_id: peer.get(),
         instead_of: instead_of.map_or(0, PeerId::get),
+        encrypted: None,
     });
     let held = cx.log.propose(hold, TRIED_FOR).await;
     match &held {
@@ -324,7 +364,13 @@ mod tests {
 
     fn on(holders: &[u32]) -> ContentFile {
         let holders = holders.iter().copied().map(peer).collect();
-        ContentFile { hash: ContentHash([1; 32]), size: 1, kind: v1::ContentType::Jpeg, holders }
+        ContentFile {
+            hash: ContentHash([1; 32]),
+            size: 1,
+            kind: v1::ContentType::Jpeg,
+            holders,
+            plain_hash: None,
+        }
     }
 
     #[test]
@@ -380,14 +426,7 @@ mod tests {
     #[test]
     fn a_look_ends_where_enough_is_due_and_the_next_one_goes_on_there() {
         let files = |from: usize| {
-            let due = |at: usize| Due {
-                path: at.to_string(),
-                file: on(&[1]),
-                instead_of: None,
-                to_anchor: false,
-                kept_by: None,
-                full: Vec::new(),
-            };
+            let due = |at: usize| Due::new(at.to_string(), &on(&[1]));
             (from..25_000).map(move |at| (at, if at >= 20_000 { vec![due(at)] } else { Vec::new() }))
         };
         let mut found = Vec::new();

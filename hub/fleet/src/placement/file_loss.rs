@@ -178,8 +178,13 @@ mod tests {
                 lost: BTreeSet::new(),
             };
             let holders = others.into_iter().chain([1]).map(peer).collect();
-            let file =
-                ContentFile { hash: ContentHash([1; 32]), size: 10, kind: v1::ContentType::Jpeg, holders };
+            let file = ContentFile {
+                hash: ContentHash([1; 32]),
+                size: 10,
+                kind: v1::ContentType::Jpeg,
+                holders,
+                plain_hash: None,
+            };
             assert_eq!(survivors.cost(&file, kind), Cost { is_reachable, handover }, "{case}");
         }
     }

@@ -105,8 +105,13 @@ mod tests {
                 wanted: 3,
             };
             let holders = holders.iter().copied().map(peer).collect();
-            let file =
-                ContentFile { hash: ContentHash([1; 32]), size: 1, kind: v1::ContentType::Jpeg, holders };
+            let file = ContentFile {
+                hash: ContentHash([1; 32]),
+                size: 1,
+                kind: v1::ContentType::Jpeg,
+                holders,
+                plain_hash: None,
+            };
             let holds =
                 targets.plan(&file, peer(1), is_critical).into_iter().flat_map(|planned| planned.holds);
             holds.map(|(to, from)| (to.get(), from.map_or(0, PeerId::get))).collect::<Vec<_>>()

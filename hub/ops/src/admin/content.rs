@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use bytes::BytesMut;
+use bytes::{Bytes, BytesMut};
 use loop_hub_fleet::content::{Upload, file_at, hash_of};
 use loop_proto::{
     content::{self, ContentHash, FILE_BYTES_MAX, FILES_PER_COMMAND_MAX, PIECE_BYTES_MAX},
@@ -12,6 +12,7 @@ use loop_proto::{
     uploads::{UNNAMED_PATH, UNNAMED_PUBLIC_PATH, UploadName, forum_of_public_path},
     v1::{self, command, upload_content_request::Kind},
 };
+use loop_raft_store::machine::ContentFile;
 use tokio::time::timeout;
 use tonic::{Status, Streaming};
 
@@ -62,9 +63,24 @@ pub(super) fn images(cx: &AdminContext, request: v1::ListImagesRequest) -> v1::L
     let images = later
         .by_ref()
         .take(IMAGES_PAGE)
-        .map(|(name, image)| v1::Upload { public: !state.is_restricted(image), ..image.to_wire(name) })
+        .map(|(name, image)| v1::Upload {
+            small: Some(as_served(&image.small)),
+            large: Some(as_served(&image.large)),
+            public: !state.is_restricted(image),
+            ..image.to_wire(name)
+        })
         .collect();
     v1::ListImagesReply { images, more: later.next().is_some() }
+}
+
+/// Describes the bytes that [`read`] returns for a file of an image.
+fn as_served(file: &ContentFile) -> v1::UploadFile {
+    v1::UploadFile {
+        sha256: file.served_hash().to_bytes(),
+        size: file.served_size(),
+        plain_sha256: Bytes::new(),
+        ..file.to_image()
+    }
 }
 
 /// The bytes of a published file or a shared image.
@@ -75,7 +91,7 @@ pub(super) async fn read(cx: &AdminContext, path: &str) -> Result<v1::ReadConten
         fresh(cx).await?;
     }
     let file = find().ok_or_else(|| Status::not_found("nothing is served at this path"))?;
-    let data = cx.content.fetch(path, &file).await;
+    let data = cx.content.fetch_plain(path, &file).await;
     Ok(v1::ReadContentReply {
         data: data
             .map_err(|_| Status::failed_precondition("no connected peer has a good copy of the file"))?,
@@ -136,16 +152,22 @@ pub(super) async fn upload(
         Some(forum_id) => path_of_public_image(cx, forum_id).await?.to_owned(),
         None => head.path,
     };
-    let upload = Upload { path, hash, body: body.freeze() };
-    let holders = cx.content.hand_out(&upload).await;
+    let form = cx.content.stored_form(Upload { path, hash, body: body.freeze() });
+    if form.plain_hash.is_some() && !head.reads_stored_file {
+        return Err(Status::failed_precondition(
+            "this server encrypts private images, which this version of hubctl cannot restore: upgrade hubctl",
+        ));
+    }
+    let holders = cx.content.hand_out(&form.upload).await;
     if holders.is_empty() {
         return Err(Status::failed_precondition(format!(
             "no peer has taken {}, so nobody could serve it: the peers are away (`hubctl peers`), have no room (--content-mib, or \
              a hub's --anchor-disk-mib), or their disks do not answer; the hub's log says which",
-            upload.path
+            form.upload.path
         )));
     }
-    Ok(v1::UploadContentReply { holders: holders.into_iter().map(|peer| peer.get()).collect() })
+    let stored = form.held_by(&holders);
+    Ok(v1::UploadContentReply { holders: stored.holders.clone(), stored: Some(stored) })
 }
 
 /// Commits what was uploaded.

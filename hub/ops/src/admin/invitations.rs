@@ -15,14 +15,15 @@ use super::{context::AdminContext, page::page, waits_for};
 pub(super) fn list(cx: &AdminContext, request: v1::ListInvitationsRequest) -> v1::ListInvitationsReply {
     let limit = page(request.limit, 100);
     let now = cx.io.now_ms();
-    let invitations = cx.log.read(|state| {
+    cx.log.read(|state| {
         let wanted = |invitation: &&Invitation| {
             !request.open_only || invitation.status.is_open() || replaced(state, invitation).is_some()
         };
-        let chosen = state.invitations_newest_first().filter(wanted).take(limit);
-        chosen.map(|invitation| info(cx, state, invitation, now)).collect()
-    });
-    v1::ListInvitationsReply { invitations }
+        let mut all = state.invitations_newest_first().filter(wanted);
+        let invitations =
+            all.by_ref().take(limit).map(|invitation| info(cx, state, invitation, now)).collect();
+        v1::ListInvitationsReply { invitations, more: all.next().is_some() }
+    })
 }
 
 fn info(cx: &AdminContext, state: &HubState, invitation: &Invitation, now_ms: u64) -> v1::InvitationInfo {

@@ -307,14 +307,16 @@ impl<'a> Look<'a> {
     }
 }
 
-pub(super) fn tasks(cx: &AdminContext, request: v1::ListTasksRequest) -> Vec<v1::TaskInfo> {
+pub(super) fn tasks(cx: &AdminContext, request: v1::ListTasksRequest) -> v1::ListTasksReply {
     let limit = page(request.limit, 100);
     let wanted = |record: &Record| {
         request.forum_id == 0 || record.forum.is_some_and(|forum| forum.get() == request.forum_id)
     };
     cx.log.read(|state| {
-        let open = state.open_tasks().filter(|record| wanted(record));
-        open.filter_map(|record| task_info(record)).take(limit).collect()
+        let mut open =
+            state.open_tasks().filter(|record| wanted(record)).filter_map(|record| task_info(record));
+        let tasks = open.by_ref().take(limit).collect();
+        v1::ListTasksReply { tasks, more: open.next().is_some() }
     })
 }
 

@@ -10,6 +10,11 @@ use super::{
 };
 
 pub(super) async fn switch(cx: &AdminContext, allow: Option<bool>) -> Result<v1::PluginTextsReply, Status> {
+    if allow == Some(true) && cx.fleet.plugin_peers.is_empty() {
+        return Err(Status::failed_precondition(
+            "no peer may run plugins, so none could change a text: first list one in the hubs' --plugin-peers",
+        ));
+    }
     if let Some(allow) = allow {
         require_moves(cx).await?;
         propose(cx, cx.log.new_request(), Command::AllowPluginTexts(allow), Asked::Bounds, None).await?;

@@ -18,7 +18,9 @@ use crate::agreement::TRIED_FOR;
 pub(super) async fn rotate(cx: &AdminContext, request: v1::RotateRequest) -> Result<v1::RotateReply, Status> {
     require_moves(cx).await?;
     let scope = request.scope.unwrap_or_default();
-    let effects = cx.log.read(|state| state.rotation_effects(scope));
+    let mut effects = cx.log.read(|state| state.rotation_effects(scope));
+    let keepers = cx.health.archive.set_aside_under_former_key.lock().clone();
+    effects.peers_with_archive_set_aside = keepers.into_iter().map(|peer| peer.get()).collect();
     if request.dry_run {
         return Ok(effects);
     }

@@ -62,7 +62,7 @@ dispatch! { |cx, call|
     list_peers(ListPeersRequest) -> ListPeersReply =
         v1::ListPeersReply { peers: lists::peers(caught_up(cx).await).await };
     list_tasks(ListTasksRequest) -> ListTasksReply =
-        v1::ListTasksReply { tasks: lists::tasks(caught_up(cx).await, call.into_inner()) };
+        lists::tasks(caught_up(cx).await, call.into_inner());
     ids(IdsRequest) -> IdsReply = lists::ids(caught_up(cx).await);
     add_hub(AddHubRequest) -> AddHubReply = members::add_hub(cx, call).await?;
     remove_hub(RemoveHubRequest) -> RemoveHubReply = members::remove_hub(cx, &call).await?;

@@ -5,6 +5,7 @@
 
 mod capture;
 mod context;
+mod former_keys;
 mod holders;
 mod items;
 mod link;
@@ -13,5 +14,6 @@ mod upload;
 mod writer;
 
 pub use context::ArchiveContext;
+pub use former_keys::open_with_former_key;
 pub use link::Link;
 pub use supervisor::{chosen, new_copy, run};

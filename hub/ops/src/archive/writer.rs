@@ -27,6 +27,7 @@ use tokio_util::task::AbortOnDropHandle;
 use super::{
     capture::Capture,
     context::ArchiveContext,
+    former_keys::open_with_former_key,
     items::{self, Coverage, Item, ItemId, Room},
     link::{Fault, Link},
     upload::{Sealed, Upload},
@@ -202,10 +203,19 @@ impl Writer {
                 shared.capture(&link).upload.flush(Some(&v1::ArchiveHead { forked_at_ms, ..head })).await?;
                 link.call(Kind::SetAside(true)).await?;
             }
-            Err(error) if !has_had_copy && !matches!(error, Error::Empty) => {
-                link.call(Kind::SetAside(true)).await?;
+            Ok(_) | Err(Error::Empty) => {}
+            Err(_) => {
+                // The log may not know of a copy that was written just before a rotation. Set aside, it would outlast the rotation.
+                let (config, sealed) = (shared.cx.config.clone(), last_answer.data.clone());
+                let is_replaceable =
+                    match shared.work.run(move || open_with_former_key(&config, &sealed)).await? {
+                        Some(head) => !log.read(|state| is_forgotten(&head, state, end.index)),
+                        None => has_had_copy,
+                    };
+                if !is_replaceable {
+                    link.call(Kind::SetAside(true)).await?;
+                }
             }
-            _ => {}
         }
 
         let continued = shared.intact_generation(&link, &last_answer.data).await?.filter(

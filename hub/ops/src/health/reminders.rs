@@ -1,6 +1,6 @@
 //! Reports what the operator might otherwise forget or miss: messages that cannot be decrypted, what a rotation has left, and that the server is new.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use loop_proto::{ids::PeerId, problems::Kind, time::spelt, v1, words::counted};
 use loop_raft_store::machine::HubState;
@@ -19,6 +19,8 @@ impl Health {
         report.add(self.log.read(unreadable_messages));
         report.add(self.log.read(unfinished_rotation));
         report.add(self.log.read(former_archives));
+        let keepers = self.archive.set_aside_under_former_key.lock().clone();
+        report.add(self.log.read(|state| archives_set_aside(state, &keepers)));
         report.note(self.log.read(backup_without_key));
         report.note(self.new_server());
         report.note(self.own_notes.get().into_iter().flat_map(|notes| notes()));
@@ -52,14 +54,26 @@ fn unfinished_rotation(state: &HubState) -> Option<v1::Problem> {
     state.secrets().is_unfinished.then(|| Kind::RotationUnfinished.problem(text.to_owned()))
 }
 
+/// Lists those of these peers that are not removed. Returns `None` if there are none.
+fn names_of(state: &HubState, peers: impl Iterator<Item = PeerId>) -> Option<String> {
+    let known = peers.filter(|peer| !state.is_removed(*peer)).filter_map(|peer| state.peer(peer));
+    let names = Vec::from_iter(known.map(|peer| format!("{} ({})", peer.id, peer.name)));
+    (!names.is_empty()).then(|| names.join(", "))
+}
+
+fn archives_set_aside(state: &HubState, keepers: &BTreeSet<PeerId>) -> Option<v1::Problem> {
+    names_of(state, keepers.iter().copied()).map(|names| {
+        let text = format!(
+            "a former recovery key may still open an archive in the folder `forgotten` of {names}. The hubs do not replace such a copy, \
+             because it may have data that they lack. `hubctl archive discard` deletes it while its peer is connected"
+        );
+        Kind::FormerKey.problem(text).about(format!("forgotten of {names}"))
+    })
+}
+
 fn former_archives(state: &HubState) -> Option<v1::Problem> {
-    let listed =
-        state.secrets().former_archives.iter().filter_map(|former| state.peer(PeerId::new(former.peer_id)?));
-    let names = Vec::from_iter(
-        listed.filter(|peer| !state.is_removed(peer.id)).map(|peer| format!("{} ({})", peer.id, peer.name)),
-    );
-    (!names.is_empty()).then(|| {
-        let names = names.join(", ");
+    let listed = state.secrets().former_archives.iter().filter_map(|former| PeerId::new(former.peer_id));
+    names_of(state, listed).map(|names| {
         let text = format!(
             "the former recovery key still opens the archive on {names}. The hubs replace such a copy while its peer is connected. \
              If a peer will not return, have its folder deleted, and run `hubctl peer remove`"

@@ -14,7 +14,7 @@ use clap::{
 use super::{
     size::parse_mib,
     value::{Kind, expand_home, is_mib, items, of_text, without_curly_quotes},
-    variables,
+    variables::{self, Unknown},
 };
 use crate::typography::unquote;
 
@@ -27,11 +27,17 @@ pub fn process_variable(name: &OsStr) -> Option<OsString> {
 /// [`parse_from`] for this process: prints the warnings, and exits after help or an error.
 pub fn parse<P: Parser>(kept_empty: &[&str]) -> P {
     let arguments: Vec<OsString> = std::env::args_os().collect();
-    let (parsed, warnings) =
+    let (parsed, mut warnings) =
         parse_from(&arguments, &process_variable, kept_empty).unwrap_or_else(|error| error.exit());
     let names = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
     let program = P::command().get_name().to_owned();
-    for warning in warnings.into_iter().chain(variables::unknown(&P::command(), names)) {
+    for unknown in variables::unknown(&P::command(), names) {
+        match unknown {
+            Unknown::Misspelt(why) => clap::Error::raw(InvalidValue, format!("{why}\n")).exit(),
+            Unknown::Doubtful(why) => warnings.push(why),
+        }
+    }
+    for warning in warnings {
         // A log that cannot be written is no reason to stop.
         let _ = std::io::Write::write_all(
             &mut std::io::stderr(),
@@ -50,13 +56,13 @@ pub fn parse_from<P: Parser>(
     let mut warnings = Vec::new();
     let mut unreadable = Vec::new();
     let mut command = map_args(P::command(), &mut |arg| {
-        let raw = variables::value_of(&arg, variable, &mut warnings)
-            .map_err(|why| unreadable.push((arg.get_id().clone(), why)));
+        let raw =
+            variables::value_of(&arg, variable).map_err(|why| unreadable.push((arg.get_id().clone(), why)));
         with_variable(with_lenient_parser(arg), raw.unwrap_or_default(), kept_empty, &mut warnings)
     });
     match command.try_get_matches_from_mut(arguments) {
         Ok(matches) => {
-            // A flag overrides the file.
+            // A flag overrides the variables.
             let is_needed = |id: &clap::Id| !matches.try_contains_id(id.as_str()).unwrap_or(false);
             if let Some((_, why)) = unreadable.iter().find(|(id, _)| is_needed(id)) {
                 return Err(clap::Error::raw(InvalidValue, format!("{why}\n")));

@@ -35,12 +35,22 @@ const SHARED: [&str; 9] = [
 ];
 /// A name is suggested if it differs in at most so many letters.
 const TYPOS_MAX: usize = 4;
+/// A name that differs from a setting in at most so many letters is a misspelling. Others may belong to the operator's scripts.
+const SURE_TYPOS_MAX: usize = 2;
+
+/// A variable that looks like a setting, and that no program reads.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Unknown {
+    /// It was surely meant as a setting, so the program must not start. This is the error.
+    Misspelt(String),
+    /// It may have another purpose. This is the warning.
+    Doubtful(String),
+}
 
 /// Returns the value of an argument's variable, or the content of the file that its `…_FILE` names.
 pub(super) fn value_of(
     arg: &Arg,
     variable: &dyn Fn(&OsStr) -> Option<OsString>,
-    warnings: &mut Vec<String>,
 ) -> Result<Option<OsString>, String> {
     let Some(name) = arg.get_env().and_then(OsStr::to_str) else { return Ok(None) };
     let given = variable(name.as_ref());
@@ -50,17 +60,16 @@ pub(super) fn value_of(
 
     let path = variable(format!("{name}{FILE}").as_ref()).filter(|path| !path.is_empty());
     match (given.as_deref().filter(|secret| !secret.is_empty()), path) {
-        // Released programs ignore the file, so the secret that they use stays.
-        (Some(_), Some(_)) => warnings.push(format!("{name}{FILE} is ignored, because {name} is set too")),
-        (Some(secret), None) if Path::new(secret).is_absolute() && Path::new(secret).is_file() => {
-            warnings.push(format!("{name} is the path of a file, and that path is used as the secret: to use the file, set {name}{FILE}"));
-        }
+        (Some(_), Some(_)) => Err(format!("both {name} and {name}{FILE} are set: remove one of them")),
+        // Anybody could guess a path such as `/run/secrets/admin-token`.
+        (Some(secret), None) if Path::new(secret).is_absolute() && Path::new(secret).is_file() => Err(
+            format!("{name} is the path of a file, and no secret: to use the file, set {name}{FILE} instead"),
+        ),
         (None, Some(path)) => {
-            return read_secret(Path::new(&path)).map(Some).map_err(|why| format!("{name}{FILE}: {why}"));
+            read_secret(Path::new(&path)).map(Some).map_err(|why| format!("{name}{FILE}: {why}"))
         }
-        _ => {}
+        _ => Ok(given),
     }
-    Ok(given)
 }
 
 fn read_secret(path: &Path) -> Result<OsString, String> {
@@ -71,23 +80,30 @@ fn read_secret(path: &Path) -> Result<OsString, String> {
     }
 }
 
-/// Returns a warning for each of these variables that looks like a setting, and that no program reads.
-pub(super) fn unknown(command: &Command, names: impl Iterator<Item = String>) -> Vec<String> {
+/// Returns those of these variables that look like a setting, and that no program reads.
+pub(super) fn unknown(command: &Command, names: impl Iterator<Item = String>) -> Vec<Unknown> {
     let known = names_of(command);
     let is_of_others = |name: &str| {
         let is_own = |prefix: &str| known.iter().any(|own| own.starts_with(prefix));
         SHARED.contains(&name) || PROGRAMS.iter().any(|prefix| name.starts_with(prefix) && !is_own(prefix))
     };
-    let warning = |name: String| {
+    let judge = |name: String| {
         let distances = known.iter().map(|own| (strsim::damerau_levenshtein(own, &name), own));
         match distances.min().filter(|(distance, _)| *distance <= TYPOS_MAX) {
-            Some((_, nearest)) => format!("{name} is no setting, and is ignored: did you mean {nearest}?"),
-            None => format!("{name} is no setting, and is ignored: --help lists the variables"),
+            Some((..=SURE_TYPOS_MAX, nearest)) => Unknown::Misspelt(format!(
+                "{name} is no setting: did you mean {nearest}? Correct it, or unset it"
+            )),
+            Some((_, nearest)) => {
+                Unknown::Doubtful(format!("{name} is no setting, and is ignored: did you mean {nearest}?"))
+            }
+            None => {
+                Unknown::Doubtful(format!("{name} is no setting, and is ignored: --help lists the variables"))
+            }
         }
     };
     let names = Vec::from_iter(names.filter(|name| name.starts_with("LOOP_")));
     let ours = names.iter().filter(|name| !is_of_others(name) && !is_of_kubernetes(name, &names));
-    ours.filter(|name| !known.contains(name)).cloned().map(warning).collect()
+    ours.filter(|name| !known.contains(name)).cloned().map(judge).collect()
 }
 
 fn names_of(command: &Command) -> Vec<String> {
@@ -146,8 +162,9 @@ mod tests {
         };
 
         assert_eq!(parse("", &file), Ok(("from-a-file".to_owned(), 0)));
-        assert_eq!(parse("plain", &file), Ok(("plain".to_owned(), 1)));
-        assert_eq!(parse(&file, ""), Ok((file.clone(), 1)));
+        assert_eq!(parse("plain", ""), Ok(("plain".to_owned(), 0)));
+        assert!(parse("plain", &file).unwrap_err().contains("remove one of them"));
+        assert!(parse(&file, "").unwrap_err().contains("is the path of a file"));
         assert!(parse("", &empty).unwrap_err().contains("is empty"));
         assert!(parse("", &missing).unwrap_err().contains("LOOP_HUB_ADMIN_TOKEN_FILE: cannot read"));
 
@@ -156,8 +173,8 @@ mod tests {
     }
 
     #[test]
-    fn only_variables_that_nobody_reads_get_a_warning() {
-        let warnings = |name: &str| unknown(&Flags::command(), [name.to_owned()].into_iter()).concat();
+    fn a_misspelt_variable_is_refused_and_another_unknown_one_gets_a_warning() {
+        let judged = |name: &str| unknown(&Flags::command(), [name.to_owned()].into_iter()).pop();
         for fine in [
             "PATH",
             "LOOP_HUB_ADMIN_TOKEN_FILE",
@@ -166,15 +183,25 @@ mod tests {
             "LOOP_HUB_PORT_443_TCP",
             "LOOP_HUB_SERVICE_HOST",
         ] {
-            assert_eq!(warnings(fine), "", "{fine}");
+            assert_eq!(judged(fine), None, "{fine}");
         }
-        for wrong in ["LOOP_HUB_REALTIM", "LOOP_REALTIME"] {
-            assert!(warnings(wrong).ends_with("did you mean LOOP_HUB_REALTIME?"), "{wrong}");
+        let hint = "did you mean LOOP_HUB_REALTIME?";
+        for misspelt in ["LOOP_HUB_REALTIM", "LOOP_HUB_REAL_TIME", "LOOP_HUB_RAELTIME"] {
+            assert!(
+                matches!(judged(misspelt), Some(Unknown::Misspelt(why)) if why.contains(hint)),
+                "{misspelt}"
+            );
         }
-        assert!(warnings("LOOP_HUB_COLOUR_OF_SHED").contains("--help"));
+        assert!(matches!(judged("LOOP_REALTIME"), Some(Unknown::Doubtful(why)) if why.contains(hint)));
+        assert!(
+            matches!(judged("LOOP_HUB_COLOUR_OF_SHED"), Some(Unknown::Doubtful(why)) if why.contains("--help"))
+        );
 
         let with_ports = ["LOOP_HUB_PORT", "LOOP_HUB_SERVICE_HOST", "LOOP_HUB_HTTP_PORT"].map(str::to_owned);
-        let warnings = unknown(&Flags::command(), with_ports.into_iter());
-        assert!(matches!(&warnings[..], [only] if only.starts_with("LOOP_HUB_HTTP_PORT")), "{warnings:?}");
+        let found = unknown(&Flags::command(), with_ports.into_iter());
+        assert!(
+            matches!(&found[..], [Unknown::Doubtful(only)] if only.starts_with("LOOP_HUB_HTTP_PORT")),
+            "{found:?}"
+        );
     }
 }

@@ -2,7 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use loop_proto::{content::HOLDERS_MAX, uploads::UploadName};
+use loop_proto::{
+    content::HOLDERS_MAX,
+    uploads::{UploadName, Variant},
+    v1::RejectionCode,
+};
 
 use super::{
     super::{
@@ -13,7 +17,8 @@ use super::{
         state::HubState,
         uploads::UploadStep,
     },
-    decision::{Decided, Decision, full, known_peer, present_peer, untrusted},
+    decision::{Decided, Decision, full, known_peer, present_peer, rejection, untrusted},
+    uploads::check_holders,
 };
 
 pub(super) fn publish(state: &HubState, files: BTreeMap<String, ContentFile>) -> Decided {
@@ -31,8 +36,11 @@ pub(super) fn publish(state: &HubState, files: BTreeMap<String, ContentFile>) ->
 
 /// What a path names is found as hubs do who serve it: a picture that somebody has uploaded, else a published file.
 pub(super) fn hold(state: &HubState, command: &HoldContent) -> Decided {
-    let HoldContent { path, hash, peer, instead_of } = command;
+    let HoldContent { path, hash, peer, instead_of, encrypted } = command;
     present_peer(state, *peer)?;
+    if let Some(encrypted) = encrypted.as_ref().filter(|_| state.level >= level::SAFE_DEFAULTS) {
+        return replace_by_ciphertext(state, path, encrypted);
+    }
     let picture = UploadName::of_path(path);
     let picture = picture.and_then(|(name, size)| Some((name, size, state.uploads.get(name, size)?)));
     let file = picture.map(|(.., file)| file).or_else(|| state.manifest.get(path));
@@ -76,6 +84,37 @@ pub(super) fn hold(state: &HubState, command: &HoldContent) -> Decided {
     // The next scrub takes it from the disks of those who are not counted on for it.
     let scrubbed = erasure::scrubbed_file(state, *hash).filter(|_| is_withdrawn).map(Change::SiteEntryStored);
     Ok(Decision::done([change].into_iter().chain(scrubbed).collect()))
+}
+
+/// Replaces a plain file of an image. Nothing changes if the image is gone, or has another file by now.
+fn replace_by_ciphertext(state: &HubState, path: &str, encrypted: &ContentFile) -> Decided {
+    let found =
+        UploadName::of_path(path).and_then(|(name, size)| Some((name, size, state.uploads.upload(name)?)));
+    let Some((name, size, known)) = found else { return Ok(Decision::done(Vec::new())) };
+
+    let mut image = known.clone();
+    let file = match size {
+        Variant::Small => &mut image.small,
+        Variant::Large => &mut image.large,
+    };
+    if (file.hash, file.size) != (encrypted.served_hash(), encrypted.served_size())
+        || !encrypted.is_encrypted()
+    {
+        return Ok(Decision::done(Vec::new()));
+    }
+    if !encrypted.is_fine() {
+        return Err(rejection(RejectionCode::Malformed, 0, 0));
+    }
+    *file = encrypted.clone();
+    for peer in &encrypted.holders {
+        present_peer(state, *peer)?;
+    }
+    check_holders(state, &image)?;
+
+    // The next scrub takes the plain file from the peers' disks.
+    let scrubbed = erasure::scrubbed_file(state, encrypted.served_hash()).map(Change::SiteEntryStored);
+    let stored = Change::UploadStepped(UploadStep::Stored(name, image));
+    Ok(Decision::done([stored].into_iter().chain(scrubbed).collect()))
 }
 
 pub(super) fn remove(state: &HubState, paths: Vec<String>) -> Decision {

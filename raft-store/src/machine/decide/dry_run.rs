@@ -136,6 +136,7 @@ impl HubState {
             size,
             kind: v1::ContentType::Jpeg,
             holders: Vec::new(),
+            plain_hash: None,
         };
         let command = StoreUpload { session: new_session(), number: 0, small: file.clone(), large: file };
         uploads::store(self, command)

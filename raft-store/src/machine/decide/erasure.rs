@@ -95,7 +95,9 @@ fn erase_images(state: &HubState, command: &v1::EraseImages) -> Vec<Change> {
             .filter(|_| command.block)
             .into_iter()
             .flat_map(|upload| upload.files());
-        changes.extend(blocked.map(|file| Change::SiteEntryStored(Arc::new(deleted_file(state, file.hash)))));
+        changes.extend(
+            blocked.map(|file| Change::SiteEntryStored(Arc::new(deleted_file(state, file.served_hash())))),
+        );
         changes.push(Change::UploadStepped(UploadStep::Removed(name)));
     }
     changes

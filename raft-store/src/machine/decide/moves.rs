@@ -99,7 +99,7 @@ fn new_upload(
     let (name, given) = Upload::of_wire(wire).map_err(|_| malformed())?;
     let messages: BTreeMap<_, _> =
         wire.messages.iter().filter_map(|message| if_shown(state, message)).collect();
-    let is_blocked = given.files().iter().any(|file| state.is_blocked(file.hash));
+    let is_blocked = given.files().iter().any(|file| state.is_blocked(file.served_hash()));
     if is_blocked || state.uploads.upload(name).is_some() || messages.is_empty() && !given.is_pinned {
         return Ok(None);
     }

@@ -31,7 +31,7 @@ pub(super) fn store(state: &HubState, command: StoreUpload) -> Decided {
         known_peer(state, *peer)?;
     }
     check_room_for_work(state)?;
-    if state.is_blocked(small.hash) || state.is_blocked(large.hash) {
+    if state.is_blocked(small.served_hash()) || state.is_blocked(large.served_hash()) {
         return Err(rejection(RejectionCode::BreaksRules, 0, 0));
     }
     let session = BegunSession::find(state, session)?;
@@ -43,7 +43,9 @@ pub(super) fn store(state: &HubState, command: StoreUpload) -> Decided {
     }
     let now = state.elapsed_time();
     let going: BTreeSet<UploadName> = if state.level >= level::LASTING_UPLOADS {
-        state.check_upload(Some(&session.record), small.size + large.size).map_err(reached)?;
+        state
+            .check_upload(Some(&session.record), small.served_size() + large.served_size())
+            .map_err(reached)?;
         BTreeSet::new()
     } else if state.level >= level::PICTURES_OF_MESSAGES {
         let is_visitor = session.record.email.is_empty();

@@ -87,7 +87,7 @@ mod tests {
 
     fn upload(stored_at: u64, forum: Option<u32>) -> Upload {
         let (hash, holders) = (ContentHash([1; 32]), vec![PeerId::new(1).unwrap()]);
-        let file = ContentFile { hash, size: 1, kind: v1::ContentType::Jpeg, holders };
+        let file = ContentFile { hash, size: 1, kind: v1::ContentType::Jpeg, holders, plain_hash: None };
         let forums = forum.and_then(ForumId::new).into_iter().collect();
         let (stored_at, messages) = (HubTime(stored_at), BTreeMap::new());
         Upload {

@@ -69,13 +69,14 @@ pub async fn prepare(
     }
     let file = cx.read(|state| Some(state.uploads().upload(name)?.small.clone())).ok_or(NO_IMAGE)?;
     let path = name.path(Variant::Small);
-    let jpeg =
-        timeout_at(cx.deadline, content.fetch(&path, &file)).await.map_err(|_| CallError::Timeout)??;
+    let jpeg = timeout_at(cx.deadline, content.fetch_plain(&path, &file))
+        .await
+        .map_err(|_| CallError::Timeout)??;
 
     let small = spawn_blocking(move || shrink(&jpeg)).await.ok().flatten().ok_or(NO_IMAGE)?;
     Ok(Some(Logo {
         data_url: format!("{LOGO_PREFIX}{}", BASE64.encode(&small)),
-        source: file.hash.to_bytes(),
+        source: file.served_hash().to_bytes(),
     }))
 }
 

@@ -2,6 +2,7 @@
 //!
 //! The folder alone proves nothing: it may hold only what the server has, or what another peer has already given back. So each hub
 //! compares it with its own state. It remembers one lacking forum for each peer, and looks for another when that one is back.
+//! The same look finds the archives in that folder which a former recovery key opens, because no rotation replaces those.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -20,7 +21,7 @@ use tokio_util::task::AbortOnDropHandle;
 use super::requests::recovery_key;
 use crate::{
     admin::{context::AdminContext, import::lacks_saved_messages},
-    archive::Link,
+    archive::{Link, open_with_former_key},
     archive_progress::NewerData,
 };
 
@@ -38,6 +39,11 @@ pub fn watch_newer_data(cx: AdminContext) -> BoxFuture<'static, ()> {
             let peers = cx.health.peers_with_forgotten_data();
             watchers.retain(|peer, _| peers.contains(peer));
             cx.health.archive.newer_data.lock().retain(|peer, _| peers.contains(peer));
+            let has_discarded = |peer: &PeerId| {
+                let status = cx.mesh.presence.find(*peer).and_then(|at| at.status());
+                status.is_some_and(|status| status.leftovers().all(|kind| kind != v1::Leftover::Forgotten))
+            };
+            cx.health.archive.set_aside_under_former_key.lock().retain(|peer| !has_discarded(peer));
             for peer in peers {
                 watchers
                     .entry(peer)
@@ -65,15 +71,16 @@ async fn watch(cx: AdminContext, peer: PeerId) {
 struct Folder {
     cx: AdminContext,
     link: Link,
-    /// The list of its contents that was last compared to its end.
-    compared: Option<Bytes>,
+    /// The list of its contents that was last compared to its end, and the time of the last rotation before that.
+    compared: Option<(Bytes, u64)>,
 }
 
 impl Folder {
     /// Returns only when the server lacks none of the saved messages.
     async fn compare(&mut self) -> Result<(), Error> {
         let list = self.read(Part::default()).await?;
-        if self.compared.as_ref() == Some(&list) {
+        let compared = Some((list.clone(), self.cx.log.read(|state| state.secrets().rotated_at_ms)));
+        if self.compared == compared {
             return Ok(());
         }
 
@@ -82,20 +89,30 @@ impl Folder {
         // A peer of version 0.3.0 sends no list, and one with thousands of forums does not fit into one answer.
         let is_recovered = self.cx.log.read(|state| state.archive_epoch() > 0);
         let mut rest = (is_recovered && !entries.contains(&Entry::End)).then_some(NewerData::Unknown);
+        // The archives come first, because the wait for a forum's messages may never end.
+        let mut has_former_key = false;
+        for entry in &entries {
+            let Entry::Archive(number) = *entry else { continue };
+            let (head, is_under_former_key) = self.open_head(number).await?;
+            has_former_key |= is_under_former_key;
+            if head.is_some_and(|head| self.is_newer(&head)) {
+                rest = Some(NewerData::Archive(number));
+            }
+        }
+        self.note_former_key(has_former_key);
+
         for entry in entries {
-            match entry {
-                Entry::Forum(saved) if is_recovered => self.await_messages(Part::summary(saved)).await?,
-                Entry::Archive(number) if self.is_newer_archive(number).await? => {
-                    rest = Some(NewerData::Archive(number));
-                }
-                _ => {}
+            if let Entry::Forum(saved) = entry
+                && is_recovered
+            {
+                self.await_messages(Part::summary(saved)).await?;
             }
         }
 
         let mut found = self.cx.health.archive.newer_data.lock();
         found.remove(&self.link.peer);
         found.extend(rest.map(|rest| (self.link.peer, rest)));
-        self.compared = Some(list);
+        self.compared = compared;
         Ok(())
     }
 
@@ -112,17 +129,38 @@ impl Folder {
         Ok(())
     }
 
-    /// An archive that the key does not open is another server's.
-    async fn is_newer_archive(&self, number: u64) -> Result<bool, Error> {
+    /// Returns the head of an archive if it is this server's, and whether a former recovery key may open it.
+    async fn open_head(&self, number: u64) -> Result<(Option<v1::ArchiveHead>, bool), Error> {
         let sealed = self.read(Part::head(number)).await?;
-        let head = recovery_key(&self.cx).ok().and_then(|key| Cipher::new(&key).open_head(&sealed).ok());
-        let Some(head) = head else { return Ok(false) };
+        let Ok(key) = recovery_key(&self.cx) else { return Ok((None, false)) };
+        Ok(match Cipher::new(&key).open_head(&sealed) {
+            Err(Error::WrongKey) => {
+                let head = open_with_former_key(&self.cx.archive().config, &sealed);
+                // The hubs need not know all their former secrets.
+                let has_rotated = self.cx.log.read(|state| state.secrets().peers_renew_from_ms > 0);
+                let is_under_former_key = head.is_some() || has_rotated;
+                (head, is_under_former_key)
+            }
+            opened => (opened.ok(), false),
+        })
+    }
+
+    fn note_former_key(&self, has_former_key: bool) {
+        let mut peers = self.cx.health.archive.set_aside_under_former_key.lock();
+        if has_former_key {
+            peers.insert(self.link.peer);
+        } else {
+            peers.remove(&self.link.peer);
+        }
+    }
+
+    fn is_newer(&self, head: &v1::ArchiveHead) -> bool {
         let index = self.cx.log.state().position().index;
-        Ok(self.cx.log.read(|state| {
+        self.cx.log.read(|state| {
             // The present history contains what a recovery at this moment would keep.
             let present = state.recovery(index, 0);
-            !state.archive().recoveries.iter().chain([&present]).any(|end| loop_archive::has_kept(end, &head))
-        }))
+            !state.archive().recoveries.iter().chain([&present]).any(|end| loop_archive::has_kept(end, head))
+        })
     }
 
     async fn read(&self, part: Part) -> Result<Bytes, Error> {

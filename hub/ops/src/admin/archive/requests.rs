@@ -1,6 +1,6 @@
 //! What operators ask about the archive.
 
-use std::{collections::BTreeSet, sync::atomic::Ordering};
+use std::sync::atomic::Ordering;
 
 use loop_archive::{RecoveryKey, Store, mark_of};
 use loop_proto::{
@@ -21,10 +21,6 @@ use crate::{
     },
     archive::{ArchiveContext, Link, chosen, new_copy},
 };
-
-/// Whoever has a copy can try secrets without limit, so the secret must look generated.
-const SECRET_CHARS_MIN: usize = 32;
-const SECRET_DISTINCT_MIN: usize = 10;
 
 pub(in crate::admin) async fn manage(
     cx: &AdminContext,
@@ -103,31 +99,12 @@ fn copies(cx: &ArchiveContext) -> Vec<v1::ArchiveCopy> {
 }
 
 pub(in crate::admin) fn recovery_key(cx: &AdminContext) -> Result<RecoveryKey, Status> {
-    let secret = cx.config.group_secret.as_ref().filter(|secret| looks_generated(secret.expose()));
+    // Whoever has a copy can try secrets without limit.
+    let secret = cx.config.group_secret.as_ref().filter(|secret| secret.looks_generated());
     secret.map(RecoveryKey::of_group).ok_or_else(|| {
         Status::failed_precondition(
             "the recovery key follows from --group-secret, and this group has none that a volunteer could not guess: give all hubs one \
              from `openssl rand -hex 32`, with the present one as --group-secret-old",
         )
     })
-}
-
-fn looks_generated(secret: &str) -> bool {
-    secret.len() >= SECRET_CHARS_MIN
-        && secret.bytes().collect::<BTreeSet<_>>().len() >= SECRET_DISTINCT_MIN
-        && secret.bytes().any(|byte| byte.is_ascii_digit() || byte.is_ascii_uppercase())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn secrets_that_people_think_of_are_refused() {
-        assert!(looks_generated("9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08"));
-        assert!(looks_generated("n4bQgYhMfWWaL+qgxVrQFaO/TxsrC4Is0V1sFbDwCgg="));
-        for weak in ["Our-secret-of-2026", "correct-horse-battery-staple-for-the-hubs", &"1234".repeat(16)] {
-            assert!(!looks_generated(weak), "{weak}");
-        }
-    }
 }

@@ -204,7 +204,8 @@ impl Erased {
         let mut hashes = [&image.small, &image.large]
             .into_iter()
             .flatten()
-            .filter_map(|file| ContentHash::from_bytes(&file.sha256));
+            .flat_map(|file| [&file.sha256, &file.plain_sha256])
+            .filter_map(|sha256| ContentHash::from_bytes(sha256));
         let is_deleted = |message: &v1::NamingMessage| {
             forum.is_some_and(|forum| self.has_message(forum, message.message_id))
         };

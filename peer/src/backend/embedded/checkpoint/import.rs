@@ -131,6 +131,20 @@ impl ImportFailure {
     }
 }
 
+/// Returns why a dump with these warnings might not be imported as it was meant.
+fn objection(warnings: &BTreeSet<String>, options: &ImportOptions) -> Option<String> {
+    if options.is_zone_unknown {
+        return Some(
+            "the dates in a dump are local, so name its server's time zone, as in --time-zone Europe/Berlin"
+                .to_owned(),
+        );
+    }
+    (options.refuses_warnings && !warnings.is_empty()).then(|| {
+        let warnings = Vec::from_iter(warnings.iter().map(String::as_str)).join("; ");
+        format!("{warnings}. To import it all the same, add --accept-warnings")
+    })
+}
+
 /// Whoever watches an import.
 pub trait WatchImport: Sync {
     /// How far it is with the whole file.
@@ -197,6 +211,9 @@ impl EmbeddedBackend {
             let mut staged = self.stage(&batch, schema.clone(), options, &watcher)?;
             outcome.has_dump |= !staged.notes.is_empty();
             for (file, notes) in std::mem::take(&mut staged.notes) {
+                if let Some(reason) = objection(&notes.warnings, options) {
+                    return Err(FileFailure { file, error: InstallError::Refused { line: 0, reason } });
+                }
                 outcome.warnings.extend(notes.warnings.into_iter().map(|warning| (file.clone(), warning)));
                 for ((table, reason), rows) in notes.left_out {
                     let (table, line) = (table.map(Table::name), Some(rows.line));

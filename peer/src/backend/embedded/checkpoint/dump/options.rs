@@ -18,6 +18,10 @@ pub struct ImportOptions {
     pub encoding: Option<TextEncoding>,
     /// Whether to repair UTF-8 that was encoded twice, such as `JÃ¼rgen`.
     pub repair_text: bool,
+    /// Nobody has named `zone`, so only a checkpoint is taken, whose dates need none.
+    pub is_zone_unknown: bool,
+    /// A dump about which there are warnings is refused.
+    pub refuses_warnings: bool,
 }
 
 /// A character encoding, parsed from its name on the web or in MySQL.
