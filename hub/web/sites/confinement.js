@@ -15,11 +15,11 @@ const POLL_MS = 2000;
 
 /**
  * The private content that volunteers can read.
- * @typedef {{ new_messages: boolean, old_messages: boolean, images: boolean }} Exposure
+ * @typedef {{ new_messages: boolean, old_messages: boolean }} Exposure
  */
 
 /** A hub of an earlier release does not say, and encrypts nothing. */
-const UNKNOWN = { new_messages: true, old_messages: true, images: true };
+const UNKNOWN = { new_messages: true, old_messages: true };
 
 /** @returns {Promise<Exposure>} */
 const askExposure = () => fetch('chat-privacy?json').then((answer) => (answer.ok ? answer.json() : UNKNOWN)).catch(() => UNKNOWN);
@@ -33,8 +33,7 @@ function describe({ confinement, exposed_forums: forums, exposed_images: images,
     return text(hasVolunteers ? 'volunteers-store' : 'volunteers-will-store');
   }
   if (!confinement.confined) {
-    const exceptions = [exposure.images && text('volunteers-see-images'), exposure.old_messages && text('not-recalled')];
-    return [text('volunteers-read-public'), ...exceptions.filter(Boolean)].join(' ');
+    return exposure.old_messages ? `${text('volunteers-read-public')} ${text('not-recalled')}` : text('volunteers-read-public');
   }
   return `${forums + images ? text('still-exposed', forums + images) : text('confined', copies)} ${text('not-recalled')}`;
 }

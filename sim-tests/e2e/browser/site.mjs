@@ -153,13 +153,13 @@ export default async (person, { email }) => {
   await ben.place.locator('.send-again').click();
   await ann.sees('and me?');
 
-  // Whoever writes privately is told of volunteers, and the owner that nothing can be confined in a group without anchors.
+  // A private message needs no warning about volunteers, even in a group without anchors. But nothing can be confined there.
   await ben.place.locator('#to-owners').click();
-  await ben.place.locator('#volunteers').filter({ hasText: 'cannot read private messages, but can see the images' }).waitFor();
-  assert.match(await (await fetch(await ben.place.locator('#volunteers a').evaluate((link) => link.href))).text(), /Private ones are encrypted.* also see the images/);
+  await ben.place.locator('#whisper-cancel').waitFor();
+  assert.equal(await ben.place.locator('#volunteers').isVisible(), false);
   await ben.place.locator('#whisper-cancel').click();
   await press('Settings');
-  await page.locator('#confinement').filter({ hasText: /Private ones are encrypted.* also see the images/ }).waitFor();
+  await page.locator('#confinement').filter({ hasText: /Private ones are encrypted/ }).waitFor();
   await page.getByLabel('Members only').check();
   await page.getByRole('button', { name: 'Set', exact: true }).click();
   await page.locator('#said').filter({ hasText: 'no trusted machine' }).waitFor();

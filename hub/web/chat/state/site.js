@@ -48,8 +48,6 @@ const NO_SITE = { site: '', role: 'visitor', staff: [], pinned_message_id: 0, re
 
 /** The session in which this page was signed on at a desk. Another tab may end it, and then this one must not go on as a guest. */
 let signedOnAs = '';
-/** Whether a hub has said that it encrypts private messages. A server never stops doing so. */
-let isEncrypted = false;
 let requests = 0;
 let timer = 0;
 
@@ -128,9 +126,6 @@ export const site = {
   /** Whether all that the visitor writes here goes to the team, and to nobody else. */
   isAtDesk: () => Boolean(site.status.desk) && !site.isStaff(),
 
-  /** Whether volunteers can read the text of a private message that is written now. */
-  isTextExposed: () => Boolean(site.status.volunteers_can_read) && !isEncrypted,
-
   /** The site's page for its team. */
   managePage: () => `${window.location.pathname.replace(/(\/api)?\/[^/]*$/, '')}/sites#${site.status.site}`,
 
@@ -140,10 +135,6 @@ export const site = {
   async refresh() {
     const number = ++requests;
     const status = (await ask({ status: {} })).value?.status;
-    if (status?.volunteers_can_read && !isEncrypted) {
-      // Volunteers may see only the images. The status does not tell the two cases apart.
-      isEncrypted = (await get('chat-privacy', [['json', '1']])).value?.new_messages === false;
-    }
     if (status && number === requests) {
       site.status = { ...NO_SITE, ...status };
       // A members-only site does not tell its id to a stranger.

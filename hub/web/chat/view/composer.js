@@ -90,7 +90,7 @@ function changed() {
 
 function showVolunteers() {
   byId('volunteers').hidden = !((whisperTo || site.isAtDesk()) && site.status.volunteers_can_read);
-  byId('volunteers-text').textContent = text(site.isTextExposed() ? 'volunteers-read' : 'volunteers-see-images');
+  byId('volunteers-text').textContent = text('volunteers-read');
 }
 
 function showContext() {

@@ -73,7 +73,7 @@ function drawDesk() {
   document.body.classList.toggle('away', site.isAtDesk() && Boolean(desk?.away));
   greeting.hidden = !site.isAtDesk() && !isTeams;
   const inbox = h('a', { href: site.managePage(), target: '_blank', rel: 'noopener' }, text('manage-site'));
-  const builtIn = site.isTextExposed() ? text('desk-greeting') : `${text('desk-greeting')} ${text('desk-private')}`;
+  const builtIn = site.status.volunteers_can_read ? text('desk-greeting') : `${text('desk-greeting')} ${text('desk-private')}`;
   greeting.replaceChildren(...(isTeams && !isPreview ? [`${text('desk-staff')} `, inbox] : [desk?.greeting || builtIn]));
   away.hidden = !site.isAtDesk() || !desk?.away;
   away.replaceChildren(...awayNotice());
