@@ -419,8 +419,14 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
         if watch {
             return watch::watch(&self.admin, every, shown, (now_ms, width), &mut self.env.out).await;
         }
-        let open = self.admin.invitations(true, MIGRATIONS_MAX).await?;
-        let view = MigrationsView::new(open, None, now_ms);
+        let open = self.admin.page_of_invitations(true, MIGRATIONS_MAX).await?;
+        if open.more {
+            writeln!(
+                self.env.err,
+                "hubctl: there are more; `hubctl invitations --open --limit N` lists them"
+            )?;
+        }
+        let view = MigrationsView::new(open.invitations, None, now_ms);
         let (peers, names) = (view.peers(), self.names().await?);
         self.print_titled(&Named::new(view, peers, &names)).await
     }
