@@ -13,6 +13,9 @@ pub const PREFIX: &str = "loopbot_";
 /// Begins the key of every bot's session, and of some others.
 pub const KEY_PREFIX: &str = "bot";
 
+/// Stands in the `sub` of a revoked bot's identity, so that its messages do not pass for those of a signed-on user.
+pub const REVOKED_SUB: &str = "\u{1}revoked bot";
+
 /// A token as a bot presents it. It does not print.
 #[derive(Clone)]
 pub struct BotToken(String);

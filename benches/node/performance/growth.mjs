@@ -78,8 +78,8 @@ export async function measureGrowth(setup) {
   const ledger = new Ledger((number) => ({ forum: forumOf(userOf(number)), visitor: userOf(number) }));
 
   const first = await startHub();
-  // A server that grew slowly would have few receipts of recent writes. A limit on their age would leave more on a faster machine.
-  await first.ctl('bounds', 'set', 'receipts=10000');
+  // A server that grew slowly would have few receipts of recent writes. A limit on their number would make the writers wait.
+  await first.ctl('bounds', 'set', 'receipt-age=60s');
   const steps = await fill(first, data, ledger, size.messages);
   await first.kill();
 

@@ -106,7 +106,9 @@ impl<'a> Describer<'a> {
             None => self.state.user_role(scope, user),
         };
         match role {
-            SiteRole::Visitor => self.bots.contains(&user).then_some("bot"),
+            SiteRole::Visitor => {
+                (self.bots.contains(&user) || self.state.sites().is_revoked_bot(scope, user)).then_some("bot")
+            }
             role => Some(role.name()),
         }
     }
@@ -153,7 +155,8 @@ impl Known {
     pub fn of(state: &HubState, site: Scope, user: u32) -> Self {
         let sites = state.sites();
         // A bot has an identity too.
-        let sub = sites.sub(site, user).filter(|_| state.bots(site).all(|(bot, _)| bot != user));
+        let is_bot = || sites.is_revoked_bot(site, user) || state.bots(site).any(|(bot, _)| bot == user);
+        let sub = sites.sub(site, user).filter(|_| !is_bot());
         let shown = sites.contact(site, user).filter(|contact| contact.is_shown && contact.is_confirmed);
         // An account has no way to take back what its guest has shown.
         let shown = shown.filter(|_| state.accounts().of_user(user).is_none());

@@ -1,7 +1,6 @@
 //! The body of an answer: bytes that are there or are still to come, events that go on, or what gRPC makes.
 
 use std::{
-    convert::Infallible,
     pin::Pin,
     task::{Context, Poll, ready},
 };
@@ -12,6 +11,8 @@ use http::HeaderMap;
 use http_body_util::{BodyExt, BodyStream, Full};
 use hyper::body::{Body, Frame, SizeHint};
 
+use crate::gateway::CallError;
+
 /// What hyper sends.
 pub struct AnswerBody(Kind);
 
@@ -19,6 +20,7 @@ enum Kind {
     Whole(Full<Bytes>),
     Events(BoxStream<'static, Bytes>),
     Coming(BoxStream<'static, Bytes>, u64),
+    File(BoxStream<'static, Result<Bytes, CallError>>),
     Grpc(tonic::body::Body),
     Called(Option<Bytes>, Option<HeaderMap>),
 }
@@ -62,6 +64,11 @@ impl AnswerBody {
         Self(Kind::Events(events))
     }
 
+    /// Sends a file of unknown size. An error breaks the transfer off, so that no client takes what it has for the whole file.
+    pub fn file(parts: BoxStream<'static, Result<Bytes, CallError>>) -> Self {
+        Self(Kind::File(parts))
+    }
+
     /// So many bytes, as they come.
     pub fn coming(bytes: BoxStream<'static, Bytes>, size: u64) -> Self {
         Self(Kind::Coming(bytes, size))
@@ -82,14 +89,15 @@ impl From<tonic::body::Body> for AnswerBody {
 
 impl Body for AnswerBody {
     type Data = Bytes;
-    type Error = Infallible;
+    type Error = CallError;
 
     fn poll_frame(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
+    ) -> Poll<Option<Result<Frame<Bytes>, CallError>>> {
         match &mut self.0 {
-            Kind::Whole(whole) => Pin::new(whole).poll_frame(cx),
+            Kind::Whole(whole) => Pin::new(whole).poll_frame(cx).map_err(|never| match never {}),
+            Kind::File(parts) => parts.poll_next_unpin(cx).map_ok(Frame::data),
             Kind::Events(events) | Kind::Coming(events, _) => {
                 Poll::Ready(ready!(events.poll_next_unpin(cx)).map(|bytes| Ok(Frame::data(bytes))))
             }
@@ -107,7 +115,7 @@ impl Body for AnswerBody {
     fn is_end_stream(&self) -> bool {
         match &self.0 {
             Kind::Whole(whole) => whole.is_end_stream(),
-            Kind::Events(_) | Kind::Coming(..) => false,
+            Kind::Events(_) | Kind::File(_) | Kind::Coming(..) => false,
             Kind::Grpc(body) => body.is_end_stream(),
             Kind::Called(data, trailers) => data.is_none() && trailers.is_none(),
         }
@@ -116,7 +124,7 @@ impl Body for AnswerBody {
     fn size_hint(&self) -> SizeHint {
         match &self.0 {
             Kind::Whole(whole) => whole.size_hint(),
-            Kind::Events(_) => SizeHint::default(),
+            Kind::Events(_) | Kind::File(_) => SizeHint::default(),
             // Nothing of it is there yet.
             Kind::Coming(_, size) => {
                 let mut hint = SizeHint::new();

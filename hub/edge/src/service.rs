@@ -44,7 +44,7 @@ use super::{
     uploads::{self, Uploads},
     watching::{self, Watching},
 };
-use crate::gateway::{CallError, ClientCall, Gateway, Identified};
+use crate::gateway::{CallError, ClientCall, Downloaded, Gateway, Identified};
 
 /// Everything a request needs.
 pub struct Edge {
@@ -491,8 +491,7 @@ impl Edge {
 
     async fn call(&self, parts: &Parts, call: Call) -> Answer {
         let Call { call, door, reply } = call;
-        let HttpConfig { read_within: read, write_within: write, download_within: download, .. } =
-            self.config;
+        let HttpConfig { read_within: read, write_within: write, .. } = self.config;
         let stops_typing = shim::stops_typing(&call);
         let origin = NewOrigin::of(&call.request.base_url, &*self.gateway);
         let look = self.look_of_page(&call);
@@ -506,9 +505,7 @@ impl Edge {
                 in_time(submitted, write, CallError::Indeterminate).await
             }
             Door::Account => return self.account(call, reply).await,
-            Door::Download => {
-                in_time(self.gateway.download(call, download), download, CallError::Timeout).await
-            }
+            Door::Download => return self.download(call, &reply).await,
         };
         // AtomJump's page asks for this again at once, and for ever, until it is told that it is done. What then stays goes by itself.
         if stops_typing && matches!(told, Err(CallError::TooFast(_))) {
@@ -521,6 +518,18 @@ impl Edge {
             told = told.map(|page| look.apply(page.naming(&reply.named)));
         }
         self.told(&reply, told)
+    }
+
+    async fn download(&self, call: ClientCall, reply: &ReplyContext) -> Answer {
+        let within = self.config.download_within;
+        match in_time(self.gateway.download(call, within), within, CallError::Timeout).await {
+            Ok(Downloaded::Whole(made)) => self.told(reply, Ok(made)),
+            Ok(Downloaded::Streamed { content_type, parts }) => {
+                let head = Made { status: 200, content_type, ..Made::default() };
+                self.told(reply, Ok(head)).map(|_| AnswerBody::file(parts))
+            }
+            Err(error) => self.told(reply, Err(error)),
+        }
     }
 
     /// Returns the appearance of the site whose chat page is asked for.

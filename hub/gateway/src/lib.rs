@@ -31,7 +31,7 @@ pub use self::{
     errors::{CallError, ForumError, ReviseError, UploadError},
     invitation::Invitation,
     messages::{
-        Anchor, EventCursor, Events, FINGERPRINT_MARK, MessageError, PostWarning, Sent, SharedEvent, Span,
+        Anchor, Downloaded, EventCursor, Events, FINGERPRINT_MARK, MessageError, Sent, SharedEvent, Span,
     },
     refusal::AccessRefusal,
 };
@@ -226,8 +226,8 @@ pub trait Gateway: Send + Sync + 'static {
         within: Duration,
     ) -> BoxFuture<'_, Result<BoxStream<'static, Change>, CallError>>;
 
-    /// Answers with a forum's messages to take away, from its replicas.
-    fn download(&self, call: ClientCall, within: Duration) -> BoxFuture<'_, Result<Answer, CallError>>;
+    /// Answers with a forum's messages to take away, from its replicas. `within` is the time for each part of a file.
+    fn download(&self, call: ClientCall, within: Duration) -> BoxFuture<'_, Result<Downloaded, CallError>>;
 
     /// Answers with a page of what is found in a forum.
     fn search(&self, call: ClientCall, within: Duration) -> BoxFuture<'_, Result<Answer, CallError>>;
@@ -379,7 +379,7 @@ pub trait Forums: Send + Sync + 'static {
         before: Option<MessageId>,
         limit: usize,
         within: Duration,
-    ) -> BoxFuture<'_, Result<Vec<v1::ForumMessage>, ForumError>>;
+    ) -> BoxFuture<'_, Result<v1::ReadReply, ForumError>>;
 
     /// What has been said since `after`, or is said from now on, until the hub cannot know any more.
     fn follow(
@@ -553,10 +553,9 @@ pub trait Forums: Send + Sync + 'static {
         true
     }
 
-    /// Finds the warning for a post. Call this before the post, and await it afterwards.
-    #[doc(hidden)]
-    fn post_warning(&self, _: &Write, _: Duration) -> BoxFuture<'_, Option<PostWarning>> {
-        Box::pin(async { None })
+    /// Returns whether the session with this key is stored. A hub that cannot find out returns `true`.
+    fn has_session(&self, _key: String, _within: Duration) -> BoxFuture<'_, bool> {
+        Box::pin(async { true })
     }
 
     /// Logs out, or mails a link to a new password, as the call's endpoint says.

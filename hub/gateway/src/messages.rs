@@ -8,7 +8,7 @@ use std::{
 
 use bytes::Bytes;
 use futures::stream::BoxStream;
-use loop_atomjump::RevisionError;
+use loop_atomjump::{Answer, RevisionError};
 use loop_proto::{
     ids::{ForumId, MessageId},
     sites::Denial,
@@ -17,8 +17,8 @@ use loop_proto::{
 
 use crate::errors::{CallError, ForumError, ReviseError};
 
-/// Begins the `msg_id` of a typed post with an idempotency key. The rest is a hash of what its request id does not cover. A receipt echoes
-/// the `msg_id`, so it tells a repeat from another post with the same key and text.
+/// Begins the `msg_id` of a typed post with an idempotency key. The rest is the post's *fingerprint*, a hash of what it says.
+/// A receipt echoes the `msg_id`, so it tells a retry from another post with the same key.
 pub const FINGERPRINT_MARK: &str = "~#";
 
 /// Why a call about a message is refused.
@@ -31,9 +31,6 @@ pub enum MessageError {
     /// The message is somebody else's.
     #[error("only its author and the forum's moderators can delete a message")]
     NotAuthor,
-    /// A private message would reach nobody.
-    #[error("this forum is in no site and has no subscribers, so nobody would read a message to its staff")]
-    NoStaff,
     /// As for any call in a forum.
     #[error(transparent)]
     Forum(#[from] ForumError),
@@ -190,41 +187,15 @@ impl SharedEvent {
 /// A forum's events, those that wait together. The first item comes at once, and ends with a cursor.
 pub type Events = BoxStream<'static, Result<Vec<Arc<SharedEvent>>, ForumError>>;
 
-/// Says why an accepted post may not have the effect that its sender expects.
-#[doc(hidden)]
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum PostWarning {
-    #[error("no visitor gets this message: at a desk, give the `user_id` of a conversation as `to`")]
-    NoVisitor,
-    #[error(
-        "this session had ended, so the message was posted as a new guest: log in again, or get a new session"
-    )]
-    SessionEnded,
-    #[error(
-        "an earlier attempt has posted this message, so `session` is not its author's: get a session from \
-         POST /api/v1/sessions before you post"
-    )]
-    NotAuthorsSession,
-    #[error(
-        "this session was not known, so the message was posted as a new guest: that is normal for a session's \
-         first post; otherwise the session had expired or was erased"
-    )]
-    NewGuest,
-}
-
-impl PostWarning {
-    /// This is the name of the gRPC metadata that has the code.
-    pub const METADATA: &str = "loop-warning";
-    /// These are all warnings.
-    pub const ALL: [Self; 4] = [Self::NoVisitor, Self::SessionEnded, Self::NotAuthorsSession, Self::NewGuest];
-
-    /// Returns the word on which programs can rely.
-    pub const fn code(self) -> &'static str {
-        match self {
-            Self::NoVisitor => "NO_VISITOR",
-            Self::SessionEnded => "SESSION_ENDED",
-            Self::NotAuthorsSession => "NOT_AUTHORS_SESSION",
-            Self::NewGuest => "NEW_GUEST",
-        }
-    }
+/// The answer to a download.
+pub enum Downloaded {
+    /// It is complete.
+    Whole(Answer),
+    /// It is a file whose messages are fetched while it is sent.
+    Streamed {
+        /// The file's media type.
+        content_type: &'static str,
+        /// The file's bytes. An error means that the rest is missing, and the client must be able to notice that.
+        parts: BoxStream<'static, Result<Bytes, CallError>>,
+    },
 }

@@ -23,10 +23,26 @@ pub enum AccessRefusal {
     Hidden,
     /// Its idempotency key is that of another request.
     KeyReused,
+    /// The session may not read the forum.
+    ShutOut,
+    /// The session has ended, so the author would be a new guest.
+    SessionEnded,
+    /// The recipient does not exist, or has no way left to read a message.
+    NoRecipient,
+    /// The recipient is only an address, which many sessions share.
+    AddressOnly,
+    /// The forum has no staff who would read the message.
+    NoStaff,
+    /// A desk's team writes where no visitor reads.
+    NoVisitor,
+    /// A desk's team writes to its staff where a visitor reads everything.
+    VisitorReads,
+    /// Somebody outside a desk's team writes to another visitor.
+    NotOfTeam,
 }
 
 impl AccessRefusal {
-    const ALL: [Self; 7] = [
+    const ALL: [Self; 15] = [
         Self::Closed,
         Self::UnknownSite,
         Self::MistypedSite,
@@ -34,6 +50,14 @@ impl AccessRefusal {
         Self::PrivateReply,
         Self::Hidden,
         Self::KeyReused,
+        Self::ShutOut,
+        Self::SessionEnded,
+        Self::NoRecipient,
+        Self::AddressOnly,
+        Self::NoStaff,
+        Self::NoVisitor,
+        Self::VisitorReads,
+        Self::NotOfTeam,
     ];
 
     /// The refusal that an error carries.
@@ -52,6 +76,12 @@ impl AccessRefusal {
     pub const fn statuses(self) -> (StatusCode, Code) {
         match self {
             Self::KeyReused => (StatusCode::UNPROCESSABLE_ENTITY, Code::InvalidArgument),
+            Self::SessionEnded => (StatusCode::UNAUTHORIZED, Code::Unauthenticated),
+            Self::NoRecipient => (StatusCode::NOT_FOUND, Code::NotFound),
+            Self::AddressOnly => (StatusCode::BAD_REQUEST, Code::InvalidArgument),
+            Self::NoStaff | Self::NoVisitor | Self::VisitorReads => {
+                (StatusCode::CONFLICT, Code::FailedPrecondition)
+            }
             _ => (StatusCode::FORBIDDEN, Code::PermissionDenied),
         }
     }
@@ -64,6 +94,14 @@ impl AccessRefusal {
             Self::PrivateReply => "PRIVATE_REPLY",
             Self::Hidden => "HIDDEN",
             Self::KeyReused => "KEY_REUSED",
+            Self::ShutOut => "FORUM_PASSWORD",
+            Self::SessionEnded => "SESSION_ENDED",
+            Self::NoRecipient => "NOT_FOUND",
+            Self::AddressOnly => "INVALID_ARGUMENT",
+            Self::NoStaff => "NO_STAFF",
+            Self::NoVisitor => "NO_VISITOR",
+            Self::VisitorReads => "VISITOR_READS",
+            Self::NotOfTeam => "NOT_OF_TEAM",
         }
     }
 }
@@ -89,6 +127,30 @@ impl From<AccessRefusal> for CallError {
             }
             AccessRefusal::KeyReused => {
                 "this idempotency key was used for another request: give each request a key of its own"
+            }
+            AccessRefusal::ShutOut => {
+                "this forum has a password or is only for members: send a session that may read it in `ses`"
+            }
+            AccessRefusal::SessionEnded => {
+                "this session has ended: get a new one from POST /api/v1/sessions, and log in again if you have an account"
+            }
+            AccessRefusal::NoRecipient => {
+                "the recipient does not exist, or has left for good, so nobody would read this private message"
+            }
+            AccessRefusal::AddressOnly => {
+                "many visitors share this address: name the recipient in `whisper_to` as ADDRESS:USER_ID"
+            }
+            AccessRefusal::NoStaff => {
+                "this forum is in no site and has no subscribers, so nobody would read a message to its staff"
+            }
+            AccessRefusal::NoVisitor => {
+                "no visitor would get this message: at a desk, give the `user_id` of a conversation as `to`"
+            }
+            AccessRefusal::VisitorReads => {
+                "the visitor reads what is written to the staff in their conversation: name one colleague in `to`"
+            }
+            AccessRefusal::NotOfTeam => {
+                "only a desk's team can write to its visitors: log in as one of the team, or use a bot's token"
             }
         })
     }

@@ -26,15 +26,27 @@ pub struct Write {
     pub forum: Target,
     /// What changes.
     pub action: Action,
-    /// Whether the write is refused if it names a message or a user that does not exist for its client. The PHP routes and
-    /// the gRPC methods `Post`, `Reply` and `Hide` accept such a write, as AtomJump does.
+    /// Whether the write is refused if it names a message that does not exist for its client. The PHP routes and
+    /// the gRPC method `Reply` accept such a write, as AtomJump does.
     pub is_strict: bool,
     /// A label that the receipt repeats, so that the client or a later attempt recognises the post.
     pub msg_id: Option<String>,
+    /// How hubs of version 1 recognise a retry of this post, if it has an idempotency key.
+    pub v1_identity: Option<V1Identity>,
     /// The address of the page on which a post was written, for links in mails.
     pub page_url: Option<String>,
     /// Fields of a browser's form that no rule of a hub depends on, such as the author's location. They are logged unchanged.
     pub passed_on: Vec<(&'static str, Vec<u8>)>,
+}
+
+/// The values that hubs of version 1 give to a post with an idempotency key. Their request id also covers the forum and the text.
+///
+/// The attempts of one post may reach hubs of both versions during an upgrade, and must still make only one message.
+pub struct V1Identity {
+    /// It takes the place of [`Write::request_id`].
+    pub request_id: RequestId,
+    /// It takes the place of [`Write::msg_id`].
+    pub msg_id: String,
 }
 
 /// What a write does.
@@ -108,6 +120,7 @@ impl Write {
             action,
             is_strict: false,
             msg_id: None,
+            v1_identity: None,
             page_url: None,
             passed_on: Vec::new(),
         }

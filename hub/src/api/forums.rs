@@ -8,7 +8,7 @@ use loop_atomjump::{Unread, find::Wanted, options::Outcome};
 use loop_hub_chat::sites::Sites;
 use loop_hub_edge::gateway::{
     AccessRefusal, CallError, ClientCall, EventCursor, Events, Followed, ForumError, Forums, Gateway,
-    Identified, MessageError, PostWarning, Sent, SiteCall, SiteError, Span, write::Write,
+    Identified, MessageError, Sent, SiteCall, SiteError, Span, write::Write,
 };
 use loop_proto::{
     bots::BotToken,
@@ -63,7 +63,7 @@ impl Forums for HubGateway {
         before: Option<MessageId>,
         limit: usize,
         within: Duration,
-    ) -> BoxFuture<'_, Result<Vec<v1::ForumMessage>, ForumError>> {
+    ) -> BoxFuture<'_, Result<v1::ReadReply, ForumError>> {
         Box::pin(async move {
             match before {
                 Some(_) => self.limits.read_of_peers(&call)?,
@@ -260,8 +260,11 @@ impl Forums for HubGateway {
         self.calls.allows_weak_session(call)
     }
 
-    fn post_warning(&self, write: &Write, within: Duration) -> BoxFuture<'_, Option<PostWarning>> {
-        self.calls.post_warning(write, Instant::now() + within)
+    fn has_session(&self, key: String, within: Duration) -> BoxFuture<'_, bool> {
+        Box::pin(async move {
+            let is_stored = || self.log.read(|state| state.session(&key).is_some());
+            is_stored() || self.log.fresh(Instant::now() + within).await.is_err() || is_stored()
+        })
     }
 
     fn manage_account(&self, call: ClientCall, within: Duration) -> BoxFuture<'_, Result<(), SiteError>> {

@@ -17,8 +17,8 @@ use loop_hub_chat::{
 };
 use loop_hub_consensus::log::AgreedLog;
 use loop_hub_edge::gateway::{
-    CallError, Change, ClientCall, FollowedLink, Gateway, Identified, Invitation, LinkOutcome, Published,
-    UploadError, write::Write,
+    CallError, Change, ClientCall, Downloaded, FollowedLink, Gateway, Identified, Invitation, LinkOutcome,
+    Published, UploadError, write::Write,
 };
 use loop_hub_fleet::{
     content::{Content, file_at},
@@ -183,12 +183,17 @@ impl Gateway for HubGateway {
         })
     }
 
-    fn download(&self, mut call: ClientCall, within: Duration) -> BoxFuture<'_, Result<Answer, CallError>> {
+    fn download(
+        &self,
+        mut call: ClientCall,
+        within: Duration,
+    ) -> BoxFuture<'_, Result<Downloaded, CallError>> {
         Box::pin(async move {
             self.limits.read_of_peers(&call)?;
             let deadline = self.route(&mut call, within).await?;
             let forum = call.forum;
-            self.shown(Wants::Messages, forum, self.calls.download(call, deadline)).await
+            let download = self.calls.clone().download(call, self.limits.clone(), within, deadline);
+            self.shown(Wants::Messages, forum, download).await
         })
     }
 

@@ -53,17 +53,8 @@ export class RequestError extends Error {
  */
 export const isRefusal = (error) => error instanceof RequestError && !isRetryable(error.status);
 
-/**
- * Says why an accepted answer has not reached its visitor as the team's. The result is empty if all is well.
- * @param {{ warning?: { code: string } } | null} posted
- */
-export function warningOf(posted) {
-  const code = posted?.warning?.code;
-  if (code === 'SESSION_ENDED') {
-    return text('logged-out');
-  }
-  return code === 'NO_VISITOR' ? text('no-recipient') : '';
-}
+/** The page has its own words for the refusals with these codes. */
+const OWN_WORDS = /** @type {Record<string, string>} */ ({ SESSION_ENDED: 'logged-out', NO_VISITOR: 'no-recipient' });
 
 /** @param {string} id */
 function keep(id) {
@@ -109,7 +100,8 @@ async function post(path, options) {
   }
   if (!response.ok) {
     const type = response.headers.get('content-type') ?? '';
-    const sentence = type.startsWith('application/problem+json') ? JSON.parse(body).detail : type.startsWith('text/plain') && body;
+    const problem = type.startsWith('application/problem+json') ? JSON.parse(body) : null;
+    const sentence = OWN_WORDS[problem?.code] ? text(OWN_WORDS[problem.code]) : problem?.detail ?? (type.startsWith('text/plain') && body);
     throw new RequestError(sentence ? sentence[0].toUpperCase() + sentence.slice(1) : text('server-error', response.status), response);
   }
   // Whoever logs in goes on under a new id. Only a new id is stored: another tab may have logged in since this one got its own.

@@ -49,7 +49,7 @@ export function renderMessage(message, inPlaceOfText) {
 export const forumLink = (site, forum) => h('a', { href: chatAddress(forum), target: '_blank' }, forum.replace(`${site}/`, ''));
 
 /**
- * Its question says whom else a ban of the address and the deletion would cover.
+ * Its question says whom else a ban of the address would cover.
  * @param {string} site
  * @param {{ user_id: number, name: string }} author User 0 stands for all robots, so the button must say that.
  * @param {() => Promise<void>} done
@@ -58,10 +58,10 @@ export function banButton(site, author, done) {
   const user = author.user_id;
   const question = async () => {
     const info = user && (await ask(site, { show_user: { user_id: user } })).user;
+    const others = info ? info.neighbours + info.aliases : 0;
     return [
       user ? text('ban-question', isolated(nameOf(author))) : text('ban-robots-question'),
-      info?.aliases && text('covers-aliases', `${info.aliases} (${info.alias_names.join(', ')}).`),
-      info?.neighbours && `${text('address-neighbours', info.neighbours)}.`,
+      others && `${text('address-neighbours', others)}.`,
       info?.is_address_shared && text('address-shared'),
     ].filter(Boolean).join(' ');
   };

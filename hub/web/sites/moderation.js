@@ -1,7 +1,7 @@
 // What waits for a decision: held messages, reports, and private messages that are in no conversation.
 
 import { h, isolated } from '../chat/view/dom.js';
-import { ask, call, collect, RequestError, warningOf } from './api.js';
+import { ask, call, collect } from './api.js';
 import { button, danger, hint, line, onSubmit } from './dom.js';
 import { banButton, forumLink, nameOf, renderMessage } from './messages.js';
 import { text } from './texts.js';
@@ -21,11 +21,7 @@ function answerForm(item, act) {
   const name = nameOf({ ...item, name: item.author });
   const [input, number] = [h('input', { required: true, dir: 'auto', ariaLabel: text('answer-to', name) }), String(Date.now())];
   return onSubmit(h('form', {}, line(input, h('button', {}, text('send')))), async () => {
-    const posted = await call('POST', 'messages', { forum: item.forum, text: input.value, idempotency_key: number, to: item.user_id, reply_to: item.message_id });
-    const warning = warningOf(posted);
-    if (warning) {
-      throw new RequestError(warning);
-    }
+    await call('POST', 'messages', { forum: item.forum, text: input.value, idempotency_key: number, to: item.user_id, reply_to: item.message_id });
     await act({ dismiss: { id: item.id } });
   });
 }

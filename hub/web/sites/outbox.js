@@ -5,7 +5,7 @@
 
 import { isSentElsewhere, isUnwritten, mayDouble, nextPause, requestOf } from '../chat/core/retry.js';
 import { Signal } from '../chat/core/signal.js';
-import { call, currentSession, isRefusal, RequestError, warningOf } from './api.js';
+import { call, currentSession, isRefusal, RequestError } from './api.js';
 import { fetchProfile } from './profile.js';
 import { store, stored, storedEntries } from './storage.js';
 import { text } from './texts.js';
@@ -30,7 +30,7 @@ function entries() {
 /**
  * @param {string} forum
  * @param {{ reply_to: number }} body
- * @returns {Promise<{ warning?: { code: string } } | null>}
+ * @returns {Promise<unknown>}
  */
 async function post(forum, body) {
   try {
@@ -67,12 +67,8 @@ async function send(key, answer) {
   const fields = Object.entries({ ...Object.fromEntries(answer.fields), ses: currentSession() });
   update({ fields, triedAt: answer.triedAt || Date.now() });
   try {
-    const warning = warningOf(await post(answer.envelope.forum, request.body));
-    if (warning) {
-      update({ refusal: warning });
-    } else {
-      store(key, null);
-    }
+    await post(answer.envelope.forum, request.body);
+    store(key, null);
     return true;
   } catch (error) {
     if (error instanceof RequestError) {

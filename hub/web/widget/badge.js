@@ -67,7 +67,9 @@ export async function poll(forum, markerOf, fallback, show, signal) {
     const { at, after } = fold ?? marker;
     try {
       const query = new URLSearchParams({ passcode: forum, reader, at: `${at}`, after: `${after}` });
-      const answer = await (await fetch(`${hubs[failures % hubs.length]}/unread?${query}`, { credentials: 'omit', signal })).json();
+      const response = await fetch(`${hubs[failures % hubs.length]}/unread?${query}`, { credentials: 'omit', signal });
+      // Nothing is unread for a visitor who may not read the forum.
+      const answer = response.status === 403 ? { count: 0, for_reader: 0, more: false, at, after } : await response.json();
       if (fold && !answer.count) {
         // The newest one was deleted, and perhaps all others with it.
         fallback = markerOf({ ...marker, fold: undefined });

@@ -8,7 +8,10 @@ use std::{
     sync::Arc,
 };
 
-use loop_proto::v1::{self, Endpoint, fact::Kind};
+use loop_proto::{
+    php_params::Params,
+    v1::{self, Endpoint, fact::Kind},
+};
 use sha2::{Digest, Sha256};
 
 use crate::{
@@ -160,6 +163,29 @@ pub fn name_to_load(call: &Call, writer: &Writer, rows: &DraftRows<'_>) -> Optio
     view.unknown_name.into_inner()
 }
 
+/// Returns the number by which a draft's premises know a name. It is never 0.
+fn hash_of_look(look: &str) -> u64 {
+    let [a, b, c, d, e, f, g, h, ..]: [u8; 32] = Sha256::digest(look).into();
+    u64::from_le_bytes([a, b, c, d, e, f, g, h]).max(1)
+}
+
+/// Returns that number for a name in ASCII. Other names need Unicode's tables, on which the state machine must not depend.
+pub fn hash_of_ascii_name(name: &str) -> Option<u64> {
+    name.is_ascii().then(|| hash_of_look(&names::look(name)))
+}
+
+/// Returns that number for the author of a form whose session has `kept` a name, or `None` if it takes rules of text to tell.
+///
+/// The state machine calls this, so its results must never change.
+pub fn hash_of_posted_name(form: &Params, kept: &str) -> Option<u64> {
+    let given = shout::given_name(form);
+    let name = if given.is_empty() { kept } else { &given };
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b" .,-_'".contains(&byte);
+    let is_kept_as_it_is =
+        name.bytes().all(is_plain) && name.len() <= shout::USERNAME_BYTES_MAX && name.trim() == name;
+    hash_of_ascii_name(name).filter(|_| is_kept_as_it_is)
+}
+
 /// The message of a repeated execution. Neither a mark nor a new user's id decides whether one is stored.
 fn stored(mut executed: Executed) -> Result<v1::MessageStored, Fallback> {
     match executed.facts.pop().and_then(|fact| fact.kind) {
@@ -303,8 +329,7 @@ impl WriteView for RecordingView<'_> {
         }
         let (_, holders) = self.name.get_or_init(|| {
             let look = names::look(name);
-            let [a, b, c, d, e, f, g, h, ..]: [u8; 32] = Sha256::digest(&look).into();
-            (u64::from_le_bytes([a, b, c, d, e, f, g, h]).max(1), self.rows.window.holders_of(&look))
+            (hash_of_look(&look), self.rows.window.holders_of(&look))
         });
         Ok(vec![Some(0); self.rank(holders).0 + self.later.get()])
     }

@@ -52,7 +52,8 @@ pub use call::{Call, Given};
 pub use completion::{Repetition, complete};
 pub use conform::{Claim, Extent, Going, Known, Rule, conform, drafts, going, removal};
 pub use drafting::{
-    DraftRows, Fallback, RANK_MAX, Writer, draft, draft_private, name_of_draft, name_to_load,
+    DraftRows, Fallback, RANK_MAX, Writer, draft, draft_private, hash_of_ascii_name, hash_of_posted_name,
+    name_of_draft, name_to_load,
 };
 pub use email::{EMAIL_BYTES_MAX, email};
 pub use endpoints::{

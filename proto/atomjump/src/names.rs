@@ -22,7 +22,7 @@ pub fn look(name: &str) -> String {
         c => look.push(c),
     };
     if name.is_ascii() {
-        // Nearly all names, and every message that a hub loads has one.
+        // Nearly all names are ASCII. The state machine depends on their looks, so these must never change.
         name.chars().for_each(|c| add(c.to_ascii_lowercase()));
     } else {
         skeleton(name).flat_map(char::to_lowercase).for_each(add);

@@ -33,10 +33,10 @@ pub struct Viewer<'a> {
 }
 
 impl Viewer<'_> {
-    /// Whether the row may be shown.
+    /// Whether the row may be shown. Many sessions share an address, so only a user's id gives access to a private row.
     pub fn sees(&self, row: &v1::MessageStored) -> bool {
         row.whisper_to_address.is_empty()
-            || self.is_own(row)
+            || row.author_id.is_some() && self.is_own(row)
             || !is_nobodys(self.ip) && self.is_recipient(row)
     }
 
@@ -61,10 +61,7 @@ impl Viewer<'_> {
     }
 
     fn is_recipient(&self, row: &v1::MessageStored) -> bool {
-        match row.whisper_to_id {
-            Some(to) => self.user == Some(to) || self.group == Some(to),
-            None => row.whisper_to_address == self.ip,
-        }
+        row.whisper_to_id.is_some_and(|to| self.user == Some(to) || self.group == Some(to))
     }
 }
 
@@ -217,9 +214,21 @@ mod tests {
         let row = whisper("192.9.9.9", Some(8));
         assert!(viewer(7).sees(&row) && viewer(8).sees(&row) && !viewer(9).sees(&row));
         assert!(viewer(7).is_whisper(&row) && viewer(8).is_whisper(&row));
-        // The address counts only where no user was named.
-        assert!(!viewer(9).sees(&whisper("192.1.1.1", Some(8))));
-        assert!(viewer(9).sees(&whisper("192.1.1.1", None)));
+    }
+
+    #[test]
+    fn an_address_gives_no_access_to_a_whisper() {
+        let reader = viewer(9);
+        assert!(!reader.sees(&whisper(reader.ip, Some(8))));
+        let to_address = whisper(reader.ip, None);
+        assert!(!reader.sees(&to_address) && !reader.is_whisper(&to_address));
+        assert!(viewer(7).sees(&to_address) && viewer(7).is_whisper(&to_address));
+        let from_address = v1::MessageStored {
+            author_id: None,
+            author_address: reader.ip.into(),
+            ..whisper("192.9.9.9", Some(8))
+        };
+        assert!(!reader.sees(&from_address) && viewer(8).sees(&from_address));
     }
 
     #[test]

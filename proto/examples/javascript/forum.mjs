@@ -11,7 +11,6 @@ const SILENT_FOR = 30000; // hubs send a heartbeat every ten seconds
 const TELLS_FROM = 2000; // whoever waits longer is told why
 const TOLD_MAX = 10000; // messages that are remembered as told
 const TEXT_MAX = 4000; // characters; hubs refuse a longer text
-const KEY_MAX = 64; // characters of a message's `id` that count
 const PAGE_MAX = 500;
 
 const sleep = (ms) => new Promise((resolve) => { setTimeout(resolve, ms); });
@@ -77,15 +76,14 @@ export class Forum {
 
   /**
    * Says something, at most 4,000 characters, and gives the message's number. It is tried until a hub has it, and written once: what this
-   * session sends again with the same `id` and text within 15 minutes is the same message.
+   * session sends again with the same `id` within 15 minutes is the same message. An `id` has at most 64 characters, and serves one message.
    */
   async post(text, { author = '', id = `${Date.now()}-${Math.random()}`, to = 0, toStaff = false, replyTo = 0 } = {}) {
     const { length } = [...String(text)];
     if (length > TEXT_MAX) {
       throw new Refused(400, `the text has ${length} characters, and ${TEXT_MAX} of a message are kept: send the rest in another one`, 0, 'TOO_LONG');
     }
-    const key = [...String(id)].slice(0, KEY_MAX).join('');
-    const body = { text: String(text).replaceAll('\0', ''), name: harmless(author), idempotency_key: key, to, to_staff: toStaff, reply_to: replyTo };
+    const body = { text: String(text).replaceAll('\0', ''), name: harmless(author), idempotency_key: String(id), to, to_staff: toStaff, reply_to: replyTo };
     const sending = this.#ask('POST', 'messages', { body });
     if (!this.#authorId) {
       this.#identified = sending.then((sent) => sent.id && this.#ask('GET', `messages/${sent.id}`)).then((message) => {
@@ -131,8 +129,13 @@ export class Forum {
 
   /** The newest messages, or those before the message `before`, newest first. */
   async newest(count = 25, { before = '' } = {}) {
-    const { messages } = await this.#ask('GET', 'messages', { query: { limit: Math.max(1, Math.min(count, PAGE_MAX)), before: before || '' } });
-    return messages.map((message) => this.#messageOf(message));
+    const all = [];
+    for (let older = before || ''; older !== undefined && all.length < count;) {
+      const page = await this.#ask('GET', 'messages', { query: { limit: Math.min(count - all.length, PAGE_MAX), before: older } });
+      all.push(...page.messages);
+      older = page.older ?? undefined;
+    }
+    return all.map((message) => this.#messageOf(message));
   }
 
   /** What is said from now on, or after the message `after`: each message once and in order, also when hubs are lost. */

@@ -168,12 +168,13 @@ impl Bounds {
         forum_id_first: 178,
     };
 
-    /// What a new group is founded with where nobody says anything else. A message that was answered must be recognised for as long as
-    /// browsers send it again, at the rate that hubs can take: so many in ten minutes are 1,600 a second. A message without a
-    /// fingerprint cannot be edited, and fingerprints take memory only as messages come: 384 MB at this limit.
+    /// A new group is founded with these, unless its operator says otherwise.
+    ///
+    /// Writers wait when receipts fill their quota, so it covers 10,000 writes a second for `receipt_age_ms`. A message without a
+    /// fingerprint cannot be edited. Both take memory only as writes come: at these limits, 850 MB and 384 MB.
     pub const FOUNDING: Self = Self {
-        receipts_max: 1_000_000,
-        receipts_bytes_max: 256 * MIB,
+        receipts_max: 10_000_000,
+        receipts_bytes_max: 4096 * MIB,
         fingerprints_max: 32_000_000,
         ..Self::STANDARD
     };

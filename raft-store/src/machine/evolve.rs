@@ -455,6 +455,8 @@ fn append_with(
     if let Some(forum) = record.forum.filter(|_| proposal.is_some() && state.level >= level::REFUSALS) {
         state.last_said.follow(forum, facts);
     }
+    let name =
+        if name == 0 && state.level >= level::SAFE_DEFAULTS { RowChange::name_in(facts) } else { name };
     if state.level >= level::DRAFTS
         && let Some((forum, change)) = record.forum.zip(RowChange::of(facts, name))
     {

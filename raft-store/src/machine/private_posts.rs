@@ -41,7 +41,7 @@ impl HubState {
 }
 
 /// Returns the fields of a request, if it is a post.
-fn form_of_post(request: &Bytes) -> Option<Params> {
+pub(super) fn form_of_post(request: &Bytes) -> Option<Params> {
     let request = v1::ClientRequest::decode(request.clone()).ok()?;
     if request.endpoint() != v1::Endpoint::Shout {
         return None;

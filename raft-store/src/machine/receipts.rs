@@ -17,6 +17,17 @@ use super::{
 /// What a remembered request counts towards its quota besides its receipt's text. All releases must agree on this number.
 const RECEIPT_OVERHEAD_BYTES: u64 = 200;
 
+/// The most that one receipt counts: its `lid` has up to 64 characters, and its `sid` is a number.
+const RECEIPT_BYTES_MAX: u64 = RECEIPT_OVERHEAD_BYTES + 4 * 64 + 12;
+
+/// Hubs take posts until receipts fill this share of their quotas.
+pub const POSTS_PERCENT: u64 = 90;
+/// Deletions go on for longer, so that moderators can act in a flood. The rest is for writes that other hubs have just taken.
+pub const REMOVALS_PERCENT: u64 = 95;
+
+/// How long a writer waits if the room is taken by writes that have no receipt yet.
+const UNANSWERED_WAIT_MS: u64 = 1000;
+
 /// Both windows.
 #[derive(Clone, Default)]
 pub struct Receipts {
@@ -150,14 +161,30 @@ impl Receipts {
         due
     }
 
-    /// How old the oldest answer is that is remembered, milliseconds, where it is younger than it should be: others had to go for lack
-    /// of room.
-    pub(super) fn cut_short(&self, now: HubTime, bounds: &Bounds) -> Option<u64> {
-        let oldest = self.answered.iter().next()?.answer.at;
-        let age_ms = now.0.saturating_sub(oldest.0);
-        let is_full = self.answered.len() as u64 >= bounds.receipts_max
-            || self.answered_bytes + 8 * RECEIPT_OVERHEAD_BYTES > bounds.receipts_bytes_max;
-        (is_full && age_ms < bounds.receipt_age_ms).then_some(age_ms)
+    /// Returns how long it takes until enough answers have lapsed for another write. `None` means that there is room now.
+    ///
+    /// `under_way` counts the writes that are not in the log yet. All may fill only `percent` of each quota.
+    pub(super) fn wait_for_room_ms(
+        &self,
+        now: HubTime,
+        bounds: &Bounds,
+        under_way: u64,
+        percent: u64,
+    ) -> Option<u64> {
+        let share = |quota: u64| quota.saturating_mul(percent) / 100;
+        let unanswered = self.open.len() as u64 + under_way + 1;
+        let by_count = (self.answered.len() as u64 + unanswered).saturating_sub(share(bounds.receipts_max));
+        let excess_bytes = (self.answered_bytes + unanswered * RECEIPT_BYTES_MAX)
+            .saturating_sub(share(bounds.receipts_bytes_max));
+        let must_lapse = by_count.max(excess_bytes.div_ceil(RECEIPT_OVERHEAD_BYTES));
+
+        let position =
+            usize::try_from(must_lapse.checked_sub(1)?).ok().filter(|at| *at < self.answered.len());
+        let Some(last) = position.and_then(|at| self.answered.get(self.answered.number_at(at))) else {
+            return Some(UNANSWERED_WAIT_MS);
+        };
+        let lapses_at = last.answer.at.0.saturating_add(bounds.receipt_age_ms);
+        lapses_at.checked_sub(now.0).filter(|wait_ms| *wait_ms > 0)
     }
 
     /// How many proposals must go, by the same rule.
@@ -233,19 +260,31 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_is_known_when_answers_are_forgotten_before_their_time() {
-        let bounds = Bounds { receipts_max: 2, receipt_age_ms: 1_000, ..Bounds::STANDARD };
+    #[rustfmt::skip]
+    fn a_writer_waits_until_enough_answers_have_lapsed() {
         let mut receipts = Receipts::default();
-        for n in 1..=2_u8 {
-            assert_eq!(receipts.cut_short(HubTime(500), &bounds), None);
+        for n in 1..=3_u8 {
             let (id, task) = (RequestId([n; 16]), TaskId::new(n.into()).unwrap());
             receipts.open(id, task, ForumId::new(1).unwrap(), None);
             let at = HubTime(100 * u64::from(n));
             let peer = PeerId::new(1).unwrap();
-            receipts
-                .answer(id, &SeenAnswer { peer, record: task, proposal: id, at, receipt: Arc::default() });
+            receipts.answer(id, &SeenAnswer { peer, record: task, proposal: id, at, receipt: Arc::default() });
         }
-        assert_eq!(receipts.cut_short(HubTime(500), &bounds), Some(400));
-        assert_eq!(receipts.cut_short(HubTime(1_100), &bounds), None, "it is as old as it should become");
+        // The three answers lapse at 2,100, 2,200 and 2,300 ms, and count 600 bytes.
+        for (receipts_max, receipts_bytes_max, percent, under_way, now_ms, expected) in [
+            (4,  9_000, 100, 0, 500,   None),
+            (3,  9_000, 100, 0, 500,   Some(1_600)),
+            (6,  9_000, 50,  0, 500,   Some(1_600)),
+            (3,  9_000, 100, 0, 2_100, None),
+            (3,  9_000, 100, 1, 2_100, Some(100)),
+            (3,  9_000, 100, 3, 9_000, Some(UNANSWERED_WAIT_MS)),
+            (99, 1_068, 100, 0, 500,   None),
+            (99, 1_067, 100, 0, 500,   Some(1_600)),
+            (99, 800,   100, 0, 500,   Some(1_700)),
+        ] {
+            let bounds = Bounds { receipts_max, receipts_bytes_max, receipt_age_ms: 2_000, ..Bounds::STANDARD };
+            let wait_ms = receipts.wait_for_room_ms(HubTime(now_ms), &bounds, under_way, percent);
+            assert_eq!(wait_ms, expected, "{receipts_max} {receipts_bytes_max} {under_way} {now_ms}");
+        }
     }
 }

@@ -4,6 +4,7 @@
 
 use std::collections::VecDeque;
 
+use loop_atomjump::hash_of_ascii_name;
 use loop_proto::{
     ids::ForumId,
     v1::{self, fact::Kind},
@@ -15,7 +16,7 @@ const CHANGES_MAX: usize = 8192;
 /// What one record did to its forum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum RowChange {
-    /// A message was stored. Only a draft tells the hash of its author's `name`; 0: unknown.
+    /// A message was stored. `name` is the hash of its author's name; 0: unknown.
     Stored { message: u32, author: Option<u32>, name: u64 },
     /// A message was hidden or removed.
     Gone { message: u32 },
@@ -24,6 +25,16 @@ pub(super) enum RowChange {
 }
 
 impl RowChange {
+    /// Returns the hash of the author's name in a message that no hub has drafted, or 0 if that cannot be told here.
+    pub fn name_in(facts: &[v1::Fact]) -> u64 {
+        match facts {
+            [v1::Fact { kind: Some(Kind::MessageStored(row)) }] => {
+                hash_of_ascii_name(&row.author_name).unwrap_or(0)
+            }
+            _ => 0,
+        }
+    }
+
     /// The change that these facts make, if any.
     pub fn of(facts: &[v1::Fact], name: u64) -> Option<Self> {
         let [only] = facts else { return (!facts.is_empty()).then_some(Self::Other) };

@@ -234,10 +234,12 @@ impl HubState {
         if self.level >= level::SESSIONS_BY_ELAPSED_TIME { self.elapsed_time() } else { self.now }
     }
 
-    /// For how long an answered request is recognised when it is sent again, milliseconds, if more were answered lately than are
-    /// remembered; `None`: for as long as the bounds say.
-    pub fn recognised_for_ms(&self) -> Option<u64> {
-        self.receipts.cut_short(self.elapsed_time(), &self.bounds)
+    /// Returns how long a write must wait from `now`, so that its receipt replaces none before its time. `None`: it need not wait.
+    ///
+    /// `under_way` counts the writes that are not in the log yet. All may fill only `percent` of the quotas for receipts.
+    pub fn wait_for_receipt_ms(&self, now: HubTime, under_way: u64, percent: u64) -> Option<u64> {
+        let elapsed_time = HubTime(now.0.max(self.now.0).saturating_sub(self.skew_ms));
+        self.receipts.wait_for_room_ms(elapsed_time, &self.bounds, under_way, percent)
     }
 
     /// The newest record's id; 0: none was ever made.

@@ -134,7 +134,10 @@ export default async (person, { email }) => {
   await spam(hubs[1], forum, 'the last spam');
   await ann.sees('the last spam');
   await act(ann, 'the last spam', 'moderate');
-  await ann.place.locator('#ban-covers').filter({ hasText: /also covers these sessions.*200.*keep everybody out/ }).waitFor();
+  await ann.place.locator('#ban-covers').filter({ hasText: /keep everybody out/ }).waitFor();
+  const withAliases = ann.place.getByLabel(/also covers these sessions.*200/);
+  assert.equal(await withAliases.isChecked(), false);
+  await withAliases.check();
   assert.deepEqual(await faults(ann), []);
   await ann.place.locator('#moderation .ban-and-delete').click();
   await ann.place.locator('#moderation .unban').waitFor();

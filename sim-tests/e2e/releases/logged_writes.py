@@ -66,10 +66,6 @@ def php_routes(server: Server) -> Story:
     yield "php: post in place of a notice", FIXED
     private = bob.post("php", "to a user", whisper_to=f"192.97.110.110:{user_id(ann)}")
     yield "php: to a user", FIXED
-    bob.post("php", "to an address", whisper_to="192.97.110.110")
-    yield "php: to an address", FIXED
-    bob.post("php", "to the owners", whisper_to="1.2.3.4:5,1.2.3.5:6", whisper_site="1.2.3.4:5,1.2.3.5:6")
-    yield "php: to the owners", FIXED
     bob.post("php", "reply", reply_to=first, reply_name="Annie")
     yield "php: reply", FIXED
     ann.post("php", "private reply", reply_to=private, whisper_to="", whisper_site="1.2.3.4:5")
@@ -81,7 +77,7 @@ def php_routes(server: Server) -> Story:
 
 
 def send(visitor: Visitor, forum: str, text: str, **fields: object) -> int:
-    return int(call(visitor, "POST messages", forum=forum, text=text, idempotency_key="key", **fields)["id"])
+    return int(call(visitor, "POST messages", forum=forum, text=text, idempotency_key=text[:20], **fields)["id"])
 
 
 def json_routes(server: Server) -> Story:
@@ -126,8 +122,6 @@ def grpc_methods(server: Server) -> Story:
 
     first = TYPES["PostReply"].FromString(rpc("Post", forum="grpc", text=TEXT, request_id="1", author="<b>Ann")).id
     yield "grpc: Post", FIXED
-    rpc("Post", forum="grpc", text="to nobody", request_id="2", whisper_to=999_999)
-    yield "grpc: Post to an unknown user", FIXED
     rpc("Reply", post={"forum": "grpc", "text": "reply", "request_id": "3"}, reply_to=first, reply_name="Annie")
     yield "grpc: Reply", FIXED
     rpc("SendMessage", forum="grpc", text="sent", idempotency_key="4")
@@ -181,7 +175,7 @@ def sites(server: Server) -> Story:
     desk = act(owner, "", "create", name="Shop", desk=True)["sites"][0]["id"]
     send(ann, f"{desk}/chat", "order", to_staff=True)
     yield "desk: question", RANDOM
-    ann.post("", "second order", uniqueFeedbackId=f"{desk}/chat", whisper_to="1.2.3.4:5")
+    ann.post("", "second order", uniqueFeedbackId=f"{desk}/chat", whisper_to="1.2.3.4:5", whisper_site="1.2.3.4:5")
     yield "desk: question by the PHP route", RANDOM
     send(owner, f"{desk}/chat", "sent", to=user_id(ann))
     yield "desk: answer", RANDOM

@@ -227,10 +227,18 @@ fn names_and_whispers() -> Vec<Told> {
         told("063", "read_whisper_as_recipient", read(E), &[Must::Whispers(2902)]),
         told("064", "read_whisper_as_author", read(D), &[Must::Whispers(2902)]),
         told("065", "read_whisper_as_third_party", read(B), &[Must::Lacks(2902)]),
+        // AtomJump has taken this message, which all sessions with that address could read.
         told(
             "067",
             "whisper_to_ip_only",
             commit(D, second, "to ip only", &[("whisper_to", "192.109.99.106")]),
+            &[Must::Status(400), Must::Contain("ADDRESS:USER_ID")],
+        ),
+        // Later captures list that message.
+        told(
+            "067",
+            "whisper_to_ip_and_user",
+            commit(D, second, "to ip only", &to_e),
             &[Must::Sid(Sid::New(2904)), Must::Whispers(2904)],
         ),
     ]

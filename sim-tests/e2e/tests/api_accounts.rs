@@ -126,45 +126,78 @@ async fn single_settings_change_side_by_side_and_replies_are_as_described() -> R
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_post_without_the_expected_effect_gets_a_warning() -> Result<()> {
+async fn a_post_that_nobody_would_read_is_refused() -> Result<()> {
     let hub = Installation::standalone().await?;
     let olga = Person::with_account(&hub.url, "Olga", 1).await?;
     let desk = create_desk(&olga).await?;
     let bot = olga.create_bot(&desk, "Helper", "write").await?;
-    let warning = async |person: &Person, mut post: Value| {
-        post["text"] = "hello".into();
-        let reply = person.call("POST messages", post).await?;
-        assert_eq!(faults(&olga, "SendMessageReply", &reply).await?, [""; 0]);
-        anyhow::Ok(reply["warning"]["code"].as_str().unwrap_or_default().to_owned())
+    let (ann, ben, cleo) = (
+        Person::new(&hub.url, "Ann", 2)?,
+        Person::new(&hub.url, "Ben", 3)?,
+        Person::new(&hub.url, "Cleo", 4)?,
+    );
+    let chat = format!("{desk}/chat");
+    for (person, forum) in [(&ann, &*chat), (&ben, "lobby"), (&cleo, "lobby")] {
+        person.write(forum, "hello").await?;
+    }
+    let anns = conversations(&olga, &desk).await?[0]["forum"].take();
+    let (to_ann, to_ben, to_cleo, to_olga) =
+        (ann.user().await?, ben.user().await?, cleo.user().await?, olga.user().await?);
+    let outcome = async |person: &Person, mut post: Value| {
+        post["text"] = "an answer".into();
+        let reply = person.api("POST messages", post).await?;
+        anyhow::Ok(format!("{} {}", reply.status, reply.json()["code"].as_str().unwrap_or_default()))
     };
 
-    let ann = Person::new(&hub.url, "Ann", 2)?;
-    let mut ben = Person::new(&hub.url, "Ben", 3)?;
-    let forum = format!("{desk}/chat");
-    for expected in ["NEW_GUEST", ""] {
-        assert_eq!(warning(&ann, json!({"forum": forum})).await?, expected);
-        assert_eq!(warning(&ben, json!({"forum": "lobby"})).await?, expected);
+    #[rustfmt::skip]
+    let cases = [
+        (&bot, json!({"forum": chat}),                      "409 NO_VISITOR"),
+        (&bot, json!({"forum": chat, "to": to_ben}),        "409 NO_VISITOR"),
+        (&bot, json!({"forum": anns, "to": to_ben}),        "409 NO_VISITOR"),
+        (&bot, json!({"forum": anns, "to_staff": true}),    "409 VISITOR_READS"),
+        (&bot, json!({"forum": chat, "to": to_ann}),        "201 "),
+        (&bot, json!({"forum": chat, "to": to_olga}),       "201 "),
+        (&bot, json!({"forum": anns}),                      "201 "),
+        (&ben, json!({"forum": chat, "to": to_ann}),        "403 NOT_OF_TEAM"),
+        (&ben, json!({"forum": anns}),                      "403 NOT_OF_TEAM"),
+        (&ben, json!({"forum": "lobby", "to": 7}),          "404 NOT_FOUND"),
+        (&ben, json!({"forum": "lobby", "to_staff": true}), "409 NO_STAFF"),
+        (&ben, json!({"forum": "lobby", "to": to_cleo}),    "201 "),
+    ];
+    for (person, post, expected) in cases {
+        assert_eq!(outcome(person, post.clone()).await?, expected, "{}: {post}", person.name);
     }
-    for (post, expected) in [
-        (json!({"forum": forum}), "NO_VISITOR"),
-        (json!({"forum": forum, "to": ben.user().await?}), "NO_VISITOR"),
-        (json!({"forum": forum, "to": ann.user().await?}), ""),
-        (json!({"forum": forum, "to": olga.user().await?}), ""),
-        (json!({"forum": conversations(&olga, &desk).await?[0]["forum"]}), ""),
-    ] {
-        assert_eq!(warning(&bot, post.clone()).await?, expected, "{post}");
-    }
+    assert_eq!(ann.read(&chat).await?.len(), 3);
+    assert_eq!(conversations(&olga, &desk).await?.as_array().map(Vec::len), Some(1));
 
-    let reply = hub.done(&format!("erase user u{} --yes", ann.user().await?)).await?;
-    await_deletion(&hub, &reply).await?;
-    assert_eq!(warning(&ann, json!({"forum": "lobby"})).await?, "NEW_GUEST");
-    ben.call("POST logout", "").await?;
-    assert_eq!(warning(&ben, json!({"forum": "lobby"})).await?, "SESSION_ENDED");
-    ben.session.clear();
-    for expected in ["", "NOT_AUTHORS_SESSION"] {
-        assert_eq!(warning(&ben, json!({"forum": "lobby", "idempotency_key": "1"})).await?, expected);
+    for (to, owners, status) in
+        [("192.1.2.3", "", 400), ("192.1.2.3:999999", "", 404), ("1.2.3.4:5", "1.2.3.4:5", 409)]
+    {
+        let form = [("whisper_to", to), ("whisper_site", owners)];
+        assert_eq!(ben.say("lobby", "by a form", &form).await?.status, status, "{to}");
     }
-    Ok(())
+    assert!(!ben.read("lobby").await?.concat().contains("by a form"));
+
+    // A retry is answered even after its session has ended.
+    let last_words = json!({"forum": "lobby", "idempotency_key": "last"});
+    assert_eq!(outcome(&cleo, last_words.clone()).await?, "201 ");
+    for person in [&cleo, &olga] {
+        person.call("POST logout", "").await?;
+    }
+    assert_eq!(outcome(&cleo, last_words).await?, "201 ");
+    assert_eq!(outcome(&ben, json!({"forum": "lobby", "to": to_cleo})).await?, "404 NOT_FOUND");
+    await_deletion(&hub, &hub.done(&format!("erase user u{to_ben} --yes")).await?).await?;
+    for person in [&ben, &cleo, &olga] {
+        assert_eq!(
+            person.api("POST typing", json!({"forum": "lobby"})).await?.status,
+            401,
+            "{}",
+            person.name
+        );
+        assert_eq!(outcome(person, json!({"forum": "lobby"})).await?, "401 SESSION_ENDED", "{}", person.name);
+    }
+    // AtomJump's front end keeps its cookie after a logout.
+    cleo.post("lobby", "as a new guest").await.map(drop)
 }
 
 #[tokio::test(flavor = "multi_thread")]

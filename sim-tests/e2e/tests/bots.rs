@@ -93,5 +93,11 @@ async fn a_bot_has_a_badge_is_no_newcomer_and_ends_with_its_token() -> Result<()
     ann.act(&site, "", json!({"revoke_bot": {"user_id": author["id"]}})).await?;
     assert_eq!(send("after its end").await, Err(Code::Unauthenticated));
     assert_eq!(bot.api("POST messages", &post).await?.json()["code"], "BAD_TOKEN");
+    let page = ann.call(&format!("GET messages?forum={forum}"), "").await?;
+    assert_eq!(page["messages"][0]["author"], author, "its messages stay a bot's");
+    let shown = ann.act(&site, "", json!({"show_user": {"user_id": author["id"]}})).await?;
+    assert_eq!((&shown["user"]["signed_on"], &shown["user"]["sub"]), (&json!(false), &json!("")));
+    let private = json!({"forum": forum, "text": "are you there?", "to": author["id"]});
+    assert_eq!(ann.api("POST messages", private).await?.status, 404);
     Ok(())
 }

@@ -77,12 +77,16 @@ async fn each_visitor_has_only_their_own_conversation() -> Result<()> {
     )
     .await?;
     assert_eq!(anns.next(&["added"]).await?["message"]["text"], "sent on Monday");
-    owner.write(&forum, "a note of the team").await?;
+    owner
+        .call("POST messages", json!({"forum": forum, "text": "a note of the team", "to_staff": true}))
+        .await?;
     assert!(all_told(&ann, &format!("{site}/other"), id).await?.contains(STREET));
     assert!(all_told(&owner, own, id).await?.contains("sent on Monday"));
 
-    // What he addresses to her goes to the team.
-    ben.call("POST messages", json!({"forum": own, "text": "psst", "to": conversation["user_id"]})).await?;
+    // He cannot write to her, and a form that names her forum leads him to his own.
+    let to_ann = json!({"forum": own, "text": "psst", "to": conversation["user_id"]});
+    assert_eq!(ben.api("POST messages", to_ann).await?.json()["code"], "NOT_OF_TEAM");
+    ben.post(own, "psst").await?;
     assert_eq!(conversations(&owner, &site).await?[0]["text"], "psst");
     assert!(!all_told(&ann, &forum, id).await?.contains("psst"));
     for line in

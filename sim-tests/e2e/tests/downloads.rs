@@ -1,12 +1,14 @@
-//! People take their messages with them, through another hub than they wrote through. Told in a system that another story has
-//! started.
+//! People take their messages with them.
 
 use std::time::Duration;
 
 use anyhow::Result;
+use futures::future::try_join_all;
 use loop_sim_tests::{
     client::{Commit, Visitor, client, query},
     expect::unique,
+    installation::Installation,
+    site::Person,
     system::System,
 };
 use serde_json::Value;
@@ -14,7 +16,9 @@ use serde_json::Value;
 const WITHIN: Duration = Duration::from_secs(30);
 const MESSAGES: u64 = 25;
 
-/// Ann writes and whispers to Ben, whose address is `to_ben`; he and a stranger download the forum.
+/// Ann writes and whispers to Ben, whose address is `to_ben`; he and a stranger download the forum through other hubs.
+///
+/// Another story has started the system.
 pub async fn messages_are_taken_away(system: &System, ann: &str, ben: &str, to_ben: &str) -> Result<()> {
     let forum = unique("ajps_taken_");
     let [ann, ben] = [ann, ben].map(|session| Visitor::with_session(&forum, session));
@@ -39,6 +43,31 @@ pub async fn messages_are_taken_away(system: &System, ann: &str, ben: &str, to_b
     assert!(csv.contains(": number 25.\";") && !csv.contains("only for Ben"), "{csv}");
     assert!(download(&system.hub(2), &stranger, "0", "excel").await?.starts_with(b"PK"));
     assert_eq!(download(&system.hub(2), &stranger, "0", "avg").await?, b"0");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_file_has_more_messages_than_one_batch() -> Result<()> {
+    let mut hub = Installation::hub()?;
+    hub.start(
+        "--standalone --session-messages-per-min 0 --address-messages-per-min 0 --forum-messages-per-min 0",
+    )?;
+    hub.ready().await;
+    let ann = Person::new(&hub.url, "Ann", 1)?;
+    let mut ids = Vec::new();
+    for _ in 0..67 {
+        ids.extend(try_join_all([(); 30].map(|()| ann.write("tea", "hello"))).await?);
+    }
+    ids.sort_unstable();
+
+    let reader = Visitor::with_session("tea", &ann.session);
+    let csv = String::from_utf8(download(&hub.url, &reader, "0", "csv").await?)?;
+    let listed: Vec<u64> =
+        csv.lines().skip(1).filter_map(|line| line.split(';').next()?.parse().ok()).collect();
+    assert_eq!((listed.len(), listed), (2010, ids));
+    // A ZIP file ends with a record of 22 bytes, which is written only after the last batch.
+    let spreadsheet = download(&hub.url, &reader, "0", "excel").await?;
+    assert!(spreadsheet[spreadsheet.len() - 22..].starts_with(b"PK\x05\x06"));
     Ok(())
 }
 

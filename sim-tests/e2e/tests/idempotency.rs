@@ -28,29 +28,83 @@ async fn a_post_is_written_once_and_its_key_serves_no_other() -> Result<()> {
         let (forum, mut nobody) = (format!("{site}/chat"), Person::new(&hub.url, "Nobody", 2)?);
         nobody.session.clear();
         let hello = json!({"forum": forum, "text": "hello"});
-        let first = keyed(&nobody, "POST messages", "a", hello.clone()).await?;
-        let again = keyed(&nobody, "POST messages", "a", hello).await?;
+        let first = keyed(&nobody, "POST messages", site, hello.clone()).await?;
+        let again = keyed(&nobody, "POST messages", site, hello).await?;
         assert_eq!((first.status, again.status, &again.json()["id"]), (201, 201, &first.json()["id"]));
+        assert!(first.json()["session"].is_string() && again.json()["session"].is_null(), "{again:?}");
+        let other = json!({"forum": forum, "text": "hello again"});
+        assert_eq!(keyed(&nobody, "POST messages", site, other).await?.status, 422);
 
         let (ann, ben) = (Person::new(&hub.url, "Ann", 3)?, Person::new(&hub.url, "Ben", 4)?);
         for person in [&ann, &ben] {
             person.write(&forum, "hi").await?;
         }
-        for (to, status) in [(&ann, 201), (&ben, 422), (&ann, 201)] {
-            let notice = json!({"forum": forum, "text": "closed tomorrow", "to": to.user().await?});
-            assert_eq!(keyed(&owner, "POST messages", "b", notice).await?.status, status, "desk: {desk}");
+        let notice = json!({"forum": forum, "text": "closed tomorrow", "to": ann.user().await?});
+        for (field, value, status) in [
+            ("name", json!(""), 201),
+            ("to", json!(ben.user().await?), 422),
+            ("text", json!("closed tomorrow, too"), 422),
+            ("forum", json!("elsewhere"), 422),
+            ("name", json!("Olga"), 422),
+            ("name", json!(""), 201),
+        ] {
+            let mut post = notice.clone();
+            post[field] = value;
+            assert_eq!(
+                keyed(&owner, "POST messages", site, post).await?.status,
+                status,
+                "{field}, desk: {desk}"
+            );
         }
         let anns = ann.api(&format!("GET messages?forum={forum}"), "").await?.body;
         assert_eq!(anns.matches("closed tomorrow").count(), 1);
 
         if !desk {
             owner.act(site, "", json!({"change_settings": {"hold_words": {"values": ["casino"]}}})).await?;
-            for (to_staff, status) in [(false, 202), (true, 422), (false, 202)] {
-                let held = json!({"forum": forum, "text": "casino", "to_staff": to_staff});
-                assert_eq!(keyed(&ann, "POST messages", "c", held).await?.status, status);
+            let send = async |text, to_staff| {
+                let post = json!({"forum": forum, "text": text, "to_staff": to_staff});
+                anyhow::Ok(keyed(&ann, "POST messages", "c", post).await?.status)
+            };
+            for (text, to_staff, status) in
+                [("casino", false, 202), ("casino", true, 422), ("tea", false, 422), ("casino", false, 202)]
+            {
+                assert_eq!(send(text, to_staff).await?, status, "{text}");
             }
+            let inbox = owner.inbox(site).await?;
+            let held = inbox.iter().find(|item| item["kind"] == "held").context("nothing is held")?;
+            owner.act(site, "", json!({"approve": {"id": held["id"]}})).await?;
+            assert_eq!((send("casino", false).await?, send("tea", false).await?), (201, 422));
         }
     }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn writers_wait_rather_than_have_their_keys_forgotten() -> Result<()> {
+    let mut hub = Installation::hub()?;
+    hub.start(
+        "--standalone --session-messages-per-min 0 --address-messages-per-min 0 --forum-messages-per-min 0",
+    )?;
+    hub.ready().await;
+    hub.done("bounds set receipts=1000").await?;
+    let ann = Person::new(&hub.url, "Ann", 1)?;
+    let post = async |key: u32| {
+        keyed(&ann, "POST messages", &key.to_string(), json!({"forum": "tea", "text": "hi"})).await
+    };
+    let first = post(0).await?.json()["id"].take();
+    for batch in (1..1100).step_by(20) {
+        try_join_all((batch..batch + 20).map(post)).await?;
+    }
+
+    let refused = post(2000).await?;
+    assert!(
+        refused.status == 429 && (600..=900).contains(&refused.header("retry-after").parse()?),
+        "{refused:?}"
+    );
+    assert_eq!(post(0).await?.json()["id"], first);
+    ann.call(&format!("DELETE messages/{first}?forum=tea"), "").await?;
+    hub.done("bounds set receipts=2000").await?;
+    assert_eq!(post(2000).await?.status, 201);
     Ok(())
 }
 
@@ -124,6 +178,7 @@ async fn a_picture_comes_as_a_form_too_and_keeps_its_address() -> Result<()> {
     let url = first["url"].as_str().with_context(|| first.to_string())?;
     assert_eq!(upload("a", "image/png", PNG).await?["url"], url);
     assert!(upload("b", "image/png", PNG).await?["url"].as_str().is_some_and(|other| other != url));
+    assert_eq!(upload("a", "image/png", &[PNG, b" "].concat()).await?["code"], "KEY_REUSED");
     assert_eq!(upload("c", parts, b"--b--\r\n").await?["status"], 400);
 
     let id = bot.write(&format!("{site}/chat"), url).await?;

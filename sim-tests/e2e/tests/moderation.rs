@@ -231,9 +231,17 @@ async fn moderators_see_first_whom_a_ban_and_a_deletion_cover() -> Result<()> {
         anyhow::Ok(site.act(json!({"show_user": {"user_id": person.user().await?}})).await?["user"].take())
     };
     let expected = json!({
-        "name": "Ian", "aliases": 1, "alias_names": ["ian"], "neighbours": 1, "is_address_shared": false, "signed_on": false, "sub": "",
+        "name": "Ian", "aliases": 1, "alias_names": ["ian"], "alias_ids": [twin.user().await?],
+        "neighbours": 1, "is_address_shared": false, "signed_on": false, "sub": "",
     });
     assert_eq!(show(ian).await?, expected);
+
+    // A deletion covers a namesake at the same address only if it names them.
+    for (also, left) in [(json!([]), 2), (expected["alias_ids"].clone(), 1)] {
+        let deletion = json!({"delete_messages": {"user_id": ian.user().await?, "also_user_ids": also}});
+        await_deletion(hub, &site.act(deletion).await?).await?;
+        assert_eq!(site.messages().await?.as_array().map(Vec::len), Some(left));
+    }
 
     // Behind a proxy that hides addresses, the owner has that of every visitor.
     nameless.call("POST messages", json!({"forum": forum, "text": "help", "to_staff": true})).await?;

@@ -1,5 +1,7 @@
 //! Private posts are written where a public one would be left to a peer, or their sender is told to try later.
 
+use std::collections::BTreeSet;
+
 use anyhow::{Context, Result, ensure};
 use futures::future::try_join_all;
 use loop_sim_tests::{
@@ -90,6 +92,33 @@ async fn a_hub_without_a_cache_drafts_private_posts_while_a_volunteer_executes_a
     eventually("readable", PATIENCE, || ann.read(FORUM)).await;
     let refused = final_answer(&ben, to_ann, "too late").await;
     assert_eq!(refused.json()["code"], "READ_ONLY", "{refused:?}");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn namesakes_who_write_at_once_each_get_their_own_mark() -> Result<()> {
+    let hub = Installation::standalone().await?;
+    let bob = Person::with_account(&hub.url, "Bob", 1).await?;
+    let to_bob = bob.user().await?;
+    // Every message is private, every second one, or every third one.
+    for (round, private_every) in (0..).zip([1, 2, 3].repeat(3)) {
+        let forum = format!("room{round}");
+        bob.write(&forum, "hello").await?;
+        let write = async |number: u16| {
+            let to = if number.is_multiple_of(private_every) { to_bob } else { 0 };
+            let post = json!({"forum": forum, "name": "Ann", "text": "it is me", "to": to});
+            let ann = Person::new(&hub.url, "Ann", 12 * round + number + 2)?;
+            anyhow::Ok(eventually("taken", PATIENCE, || ann.call("POST messages", &post)).await)
+        };
+        try_join_all((0..12).map(write)).await?;
+
+        let page = bob.call(&format!("GET messages?forum={forum}"), "").await?;
+        let authors =
+            page["messages"].as_array().context("no messages")?.iter().map(|message| &message["author"]);
+        let marks: BTreeSet<_> =
+            authors.filter(|author| author["name"] == "Ann").map(|ann| ann["mark"].as_str()).collect();
+        assert_eq!(marks.len(), 12, "round {round}: {marks:?}");
+    }
     Ok(())
 }
 

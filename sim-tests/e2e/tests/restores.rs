@@ -67,9 +67,8 @@ async fn visitors_wait_for_the_restore_and_are_the_same_people_afterwards() -> R
     old.done("forum close f178 --yes").await?;
     owner.post(FORUM, "welcome").await?;
     let typo = ben.post(FORUM, "a typo").await?;
-    ben.say(FORUM, "to an address", &[("whisper_to", "192.1.2.3")]).await?;
-    ben.say(FORUM, "to nobody", &[("whisper_to", "192.1.2.3:4000000000")]).await?;
     troll.post(FORUM, "spam").await?;
+    ben.say(FORUM, "to the troll", &[("whisper_to", &format!("192.1.2.3:{}", troll.user().await?))]).await?;
     owner.act("", FORUM, json!({"ban": {"user_id": troll.user().await?}})).await?;
     old.done("bounds set user-images=20000 sites=7 accounts=2000000").await?;
     let backup = back_up(&old, folder.path(), "backup").await?;
@@ -103,11 +102,8 @@ async fn visitors_wait_for_the_restore_and_are_the_same_people_afterwards() -> R
     let (owner, ben) = (owner.at(&new.url), ben.at(&new.url));
     assert_eq!(troll.at(&new.url).say(FORUM, "back", &[]).await?.verdict(), "BANNED");
     ben.get("de.php", &[("passcode", FORUM), ("mid", &typo.to_string())]).await?;
-    let texts = ["a typo", "to an address", "to nobody", "welcome"];
-    assert_eq!(
-        [seen(&ben, FORUM, texts).await?, seen(&owner, FORUM, texts).await?],
-        [[0, 1, 1, 1], [0, 0, 0, 1]]
-    );
+    let texts = ["a typo", "to the troll", "welcome"];
+    assert_eq!([seen(&ben, FORUM, texts).await?, seen(&owner, FORUM, texts).await?], [[0, 1, 1], [0, 0, 1]]);
 
     // Whatever was decided here since stays.
     owner.act("", FORUM, json!({"unban": {"user_id": troll.user().await?}})).await?;
@@ -122,10 +118,7 @@ async fn visitors_wait_for_the_restore_and_are_the_same_people_afterwards() -> R
     assert!(["next_message", "next_user", "next_forum"].iter().all(|id| before[id] == after[id]), "{after}");
     assert_eq!(troll.at(&new.url).say(FORUM, "back", &[]).await?.verdict(), "shown");
     assert_ne!(owner.ask("", FORUM, &json!({"list_bans": {}})).await?.status, 200);
-    assert_eq!(
-        (seen(&ben, FORUM, texts).await?, bound(&new, "user-images").await?),
-        ([0, 1, 1, 1], json!(5))
-    );
+    assert_eq!((seen(&ben, FORUM, texts).await?, bound(&new, "user-images").await?), ([0, 1, 1], json!(5)));
     Ok(())
 }
 

@@ -50,12 +50,14 @@ async fn one_request_removes_a_sessionless_troll_and_keeps_them_out_of_every_hub
         troll.post(&forums[number % 2], &format!("spam {number}")).await?;
     }
     let user = Speaker::arrive(&hubs[0], &forums[0]).await?.read().await?[0].author_id;
+    let aliases =
+        ann.act(&site, "", json!({"show_user": {"user_id": user}})).await?["user"]["alias_ids"].take();
 
     let done = ann
         .act(
             "",
             &forums[0],
-            json!({"ban": {"user_id": user, "seconds": 3600, "address": true, "delete_messages": true}}),
+            json!({"ban": {"user_id": user, "seconds": 3600, "address": true, "delete_messages": true, "also_user_ids": aliases}}),
         )
         .await?;
     for hub in &hubs {

@@ -1,7 +1,8 @@
 //! Comparing passwords, which is slow on purpose: a few at a time, and beside the runtime's own threads.
 
 use argon2::{
-    ARGON2ID_IDENT, Argon2, Params, PasswordHasher, PasswordVerifier, password_hash::phc::PasswordHash,
+    ARGON2ID_IDENT, Argon2, Params, PasswordHasher, PasswordVerifier,
+    password_hash::{self, phc::PasswordHash},
 };
 use loop_atomjump::{PASSWORD_BYTES_MAX, normalize, options::atomjumps_hashes};
 use loop_hub_gateway::CallError;
@@ -59,11 +60,9 @@ impl Passwords {
         let mut salt = [0; 16];
         self.io.fill_random(&mut salt);
         let (password, argon2) = (normalize::password(password), Argon2::from(&self.cost));
-        self.compute(move || {
-            let hash: Result<PasswordHash, _> = argon2.hash_password_with_salt(password.as_bytes(), &salt);
-            hash.ok().map(|hash| hash.to_string())
-        })
-        .await
+        let hash: password_hash::Result<PasswordHash> =
+            self.compute(move || argon2.hash_password_with_salt(password.as_bytes(), &salt)).await?;
+        Ok(Some(hash.map_err(|error| self.failed(error))?.to_string()))
     }
 
     /// What a password will be compared with of which only a hash is known: that of hubs as it is, out of a backup; or AtomJump's, which
@@ -85,9 +84,16 @@ impl Passwords {
             Some(hash) => (atomjumps_hashes(password), hash.to_owned()),
             None => (normalize::password_forms(password), hash.to_owned()),
         };
-        let is_it =
-            move |form: &String| Argon2::default().verify_password(form.as_bytes(), hash.as_str()).is_ok();
-        self.compute(move || forms.iter().any(is_it)).await
+        let verify = move |form: &String| Argon2::default().verify_password(form.as_bytes(), hash.as_str());
+        let outcome = self.compute(move || is_any_right(forms.iter().map(verify))).await?;
+        outcome.map_err(|error| self.failed(error))
+    }
+
+    /// A failure of Argon2 says nothing about the password, so the client is told to try again.
+    fn failed(&self, error: password_hash::Error) -> CallError {
+        tracing::warn!(%error, "a password could not be hashed");
+        self.io.refusals().count(Resource::Logins);
+        CallError::Overloaded
     }
 
     async fn compute<T: Send + 'static>(
@@ -101,6 +107,20 @@ impl Passwords {
         let Ok(_turn) = self.running.acquire().await else { return Err(CallError::Overloaded) };
         self.work.run(job).await.map_err(|_| CallError::Overloaded)
     }
+}
+
+/// Returns whether one of the comparisons has succeeded, or the error that has kept one from being made.
+fn is_any_right(outcomes: impl Iterator<Item = password_hash::Result<()>>) -> password_hash::Result<bool> {
+    use password_hash::Error::{Crypto, Internal, OutOfMemory};
+    for outcome in outcomes {
+        match outcome {
+            Ok(()) => return Ok(true),
+            Err(error @ (OutOfMemory | Internal | Crypto)) => return Err(error),
+            // The password is wrong, or the stored hash is one that no password has.
+            Err(_) => {}
+        }
+    }
+    Ok(false)
 }
 
 /// Whether hubs have made it, so that comparing with it costs no more than with any other.
@@ -117,6 +137,19 @@ fn is_of_hubs(hash: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_lack_of_memory_is_no_wrong_password() {
+        use password_hash::Error::{EncodingInvalid, OutOfMemory, PasswordInvalid};
+        for (outcomes, expected) in [
+            ([Err(PasswordInvalid), Ok(())], Ok(true)),
+            ([Err(PasswordInvalid), Err(EncodingInvalid)], Ok(false)),
+            ([Err(PasswordInvalid), Err(OutOfMemory)], Err(OutOfMemory)),
+            ([Err(OutOfMemory), Err(PasswordInvalid)], Err(OutOfMemory)),
+        ] {
+            assert_eq!(is_any_right(outcomes.into_iter()), expected);
+        }
+    }
 
     #[tokio::test]
     async fn a_password_is_recognised_and_its_hash_is_another_one_each_time() {

@@ -29,11 +29,7 @@ use super::{
     visit::Visit,
 };
 use crate::{
-    access::{logouts, weak_sessions},
-    calls::not_agreed,
-    config::AssistedForums,
-    sites::succession,
-    windows::Windows,
+    access::weak_sessions, calls::not_agreed, config::AssistedForums, sites::succession, windows::Windows,
 };
 
 /// How often a log-in is tried anew whose account has changed in this moment.
@@ -118,13 +114,7 @@ impl Accounts {
         }
         match call.request.endpoint() {
             Endpoint::Logout => {
-                let now = self.log.now();
-                let record = self.log.read(|state| logouts::record(state, &visit.session_id, now));
                 succession::log_out(&self.log, &visit.session_id).await?;
-                if let Some(record) = record {
-                    // The logout has succeeded even without its record, which only serves a warning.
-                    let _ = self.propose(Body::ChangeSites(record), visit.deadline).await;
-                }
                 Ok(Answer::empty())
             }
             Endpoint::Session => Ok(self.standing(visit).await?.answer()),

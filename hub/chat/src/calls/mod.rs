@@ -3,6 +3,7 @@
 mod compat;
 mod deletions;
 mod download;
+mod download_files;
 pub mod downloads;
 mod drafts;
 pub mod limits;
@@ -17,6 +18,7 @@ mod private_posts;
 mod programs;
 mod read;
 mod readers;
+mod recipients;
 mod refused;
 mod repeats;
 mod revisions;
@@ -27,7 +29,6 @@ mod spreadsheet;
 mod submit;
 mod unread;
 pub mod waiters;
-mod warnings;
 mod write;
 
 pub(crate) use deletions::actor;

@@ -1,6 +1,6 @@
 //! Looks up what a post refers to: its recipient, its typing notice, and its *original*, the message that it replies to.
 
-use loop_atomjump::{Message, post::Recipient};
+use loop_atomjump::Message;
 use loop_hub_gateway::{
     AccessRefusal, CallError, MessageError,
     write::{Action, Write},
@@ -53,7 +53,7 @@ impl Calls {
         self.target_of(write).is_some() && self.log.read(|state| u64::from(id.get()) < state.ids().message)
     }
 
-    /// Refuses a post whose original or recipient does not exist. It also notes the original's author, and drops a lapsed notice.
+    /// Refuses a post whose original does not exist. It also notes the original's author, and drops a lapsed notice.
     pub(super) async fn check_references(
         &self,
         write: &mut Write,
@@ -71,27 +71,19 @@ impl Calls {
             // AtomJump's pages then show the original's id in place of its author.
             Original::Unneeded | Original::Unreadable(_) => {}
         }
-        if !post.is_private() && post.typing_id.is_none() {
+        if post.typing_id.is_none() {
             return Ok(());
         }
 
-        let recipient = post.recipient;
         // For a reply, `resolve` has already caught up with the log.
         if post.reply_to.is_none() {
             self.log.fresh(deadline).await.map_err(CallError::from)?;
         }
-        // Skip the checks on a retry: the first attempt has used up the notice.
-        if self.is_retry(write) {
-            return Ok(());
+        // On a retry, the first attempt has used up the notice.
+        if !self.is_retry(write) {
+            self.drop_lapsed_notice(write);
         }
-        self.drop_lapsed_notice(write);
-        match recipient {
-            Recipient::User(user) if self.log.read(|state| u64::from(user) >= state.ids().user) => {
-                Err(MessageError::NotFound("`to` names no user"))
-            }
-            Recipient::Staff if !self.has_staff(write, deadline).await? => Err(MessageError::NoStaff),
-            _ => Ok(()),
-        }
+        Ok(())
     }
 
     /// Makes a post a new message if the typing notice that it names is gone.
@@ -106,7 +98,7 @@ impl Calls {
     }
 
     /// Returns whether the forum is in a site, or has a subscriber who can log in.
-    async fn has_staff(&self, write: &Write, deadline: Instant) -> Result<bool, CallError> {
+    pub(super) async fn has_staff(&self, write: &Write, deadline: Instant) -> Result<bool, CallError> {
         let is_in_site = self.log.read(|state| {
             let scope = scope_of(state, write.forum.key, write.forum.name.as_deref());
             scope.is_some_and(|scope| state.sites().site(scope).is_some())

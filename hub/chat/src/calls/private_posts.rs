@@ -30,7 +30,7 @@ pub(super) const NEEDS_DRAFT: RejectionCode = RejectionCode::BadReplicas;
 
 /// The most drafts that are proposed for one post. Of concurrent posts that change one session, only one succeeds in each round.
 const DRAFTS_MAX: usize = 32;
-/// Only so many drafts depend on who else uses the author's name. Every message that a peer writes conflicts with such a draft.
+/// After so many drafts, an author who already has a mark keeps it, whatever else is written or deleted meanwhile.
 const EXACT_DRAFTS: usize = 2;
 /// The pause before the same missing data is requested again.
 const PAUSE: Duration = Duration::from_millis(50);
@@ -54,16 +54,15 @@ impl Calls {
     ) -> Result<v1::TaskAppended, ProposeError> {
         // The other half of the time is for the last proposal, so that the sender gets a definite answer.
         let until = Instant::now() + deadline.saturating_duration_since(Instant::now()) / 2;
-        self.await_earlier_tasks(post.forum, until).await;
-
         for attempt in 0..DRAFTS_MAX {
+            self.await_earlier_tasks(post.forum, until).await;
             if self.log.read(|state| state.has_request(post.id)) {
                 break;
             }
             let Some(mut drafted) = self.draft_until(&mut post, until).await else { break };
             drafted.task = Some(post.task.clone());
             if attempt >= EXACT_DRAFTS {
-                ignore_namesakes(&mut drafted);
+                keep_mark(&mut drafted);
             }
 
             match self.propose_task(post.id, Task::Draft(drafted), sender.clone(), deadline).await {
@@ -163,8 +162,7 @@ impl Calls {
         self.windows.draft(forum, as_of, |rows, is_from_peer| {
             let cached = rows.window.forum().ok_or(Fallback::NoWindow)?;
             let rules = rules_of(cached, &access, findings);
-            let mut drafted =
-                draft_private(&post.call, &basis.writer, rows, &rules, findings.lacks_older_names)?;
+            let drafted = draft_private(&post.call, &basis.writer, rows, &rules, findings.lacks_older_names)?;
             let is_refused = drafted.receipt.as_ref().is_none_or(|receipt| receipt.sid_json.is_none());
             if is_refused && is_from_peer && findings.may_write.is_none() {
                 return Err(Fallback::Refused);
@@ -172,9 +170,6 @@ impl Calls {
             // Such a window may lack the author's subscription, or the group user.
             if is_unconfirmed && (is_refused || post.is_to_subscribers && rules.group_user_id.is_none()) {
                 return Err(Fallback::NoWindow);
-            }
-            if findings.lacks_older_names {
-                ignore_namesakes(&mut drafted);
             }
             Ok(drafted)
         })
@@ -191,9 +186,12 @@ fn rules_of(cached: &v1::ForumStored, known: &Access, findings: Findings) -> v1:
     }
 }
 
-/// Lets the mark behind the author's name stand as it was drafted, whoever takes the same name meanwhile.
-fn ignore_namesakes(drafted: &mut v1::DraftTask) {
-    if let Some(premises) = drafted.draft.as_mut().and_then(|draft| draft.premises.as_mut()) {
+/// Lets the mark behind the author's name stand as it was drafted, if an earlier message has given it to them.
+fn keep_mark(drafted: &mut v1::DraftTask) {
+    let Some(premises) = drafted.draft.as_mut().and_then(|draft| draft.premises.as_mut()) else { return };
+    if premises.user_id != 0
+        && premises.name_holders.iter().any(|holder| holder.author_id == premises.user_id)
+    {
         premises.name = 0;
     }
 }

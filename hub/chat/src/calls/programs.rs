@@ -26,19 +26,19 @@ impl Calls {
         before: Option<MessageId>,
         limit: usize,
         deadline: Instant,
-    ) -> BoxFuture<'_, Result<Vec<v1::ForumMessage>, ForumError>> {
+    ) -> BoxFuture<'_, Result<v1::ReadReply, ForumError>> {
         Box::pin(async move {
             let mut asked = decoded(&mut call);
             self.log.fresh(deadline).await.map_err(CallError::from)?;
-            let Some(forum) = self.forum_of(&call) else { return Ok(Vec::new()) };
+            let Some(forum) = self.forum_of(&call) else { return Ok(v1::ReadReply::default()) };
             self.reads_in(&mut asked, Some(forum));
             match self.page(&call, &asked, forum, before, limit, deadline).await {
                 // In this moment: there is nothing in it any more.
-                Err(_) if self.log.read(|state| state.was_closed(forum)) => Ok(Vec::new()),
+                Err(_) if self.log.read(|state| state.was_closed(forum)) => Ok(v1::ReadReply::default()),
                 page => {
                     let mut messages = page?.ok_or(ForumError::ShutOut)?.values();
                     self.add_roles(call.forum, &mut messages);
-                    Ok(messages)
+                    Ok(v1::ReadReply { messages, incomplete: self.windows.lacks_rows(forum) })
                 }
             }
         })

@@ -1,12 +1,16 @@
 //! What a post is told that has come before, or whose receipt has no message. Pure.
 
-use loop_atomjump::post::{Post, Recipient};
+use loop_atomjump::post::Post;
 use loop_hub_gateway::{AccessRefusal, FINGERPRINT_MARK, write::Write};
-use loop_proto::{ids::MessageId, v1};
+use loop_proto::{
+    ids::{MessageId, RequestId},
+    v1,
+};
 use loop_raft_store::machine::{
     HubState,
     sites::{Key, Kind, Value},
 };
+use sha2::{Digest, Sha256};
 
 use crate::screening::scope_of;
 
@@ -16,11 +20,10 @@ pub(super) fn written(
     msg_id: &str,
     receipt: &v1::Receipt,
 ) -> Result<Option<MessageId>, AccessRefusal> {
-    // AtomJump's pages, earlier hubs and approvals leave no fingerprint.
-    let differs =
-        |first: &str| first != msg_id && [first, msg_id].iter().all(|id| id.starts_with(FINGERPRINT_MARK));
     match receipt.sid_json.as_deref() {
-        _ if receipt.lid.as_deref().is_some_and(differs) => Err(AccessRefusal::KeyReused),
+        _ if receipt.lid.as_deref().is_some_and(|first| is_other_post(first, msg_id)) => {
+            Err(AccessRefusal::KeyReused)
+        }
         None => Ok(None),
         Some("false") => Err(AccessRefusal::Hidden),
         // Without an id, the first post has taken the place of a notice that this one does not name.
@@ -28,23 +31,40 @@ pub(super) fn written(
     }
 }
 
-/// Refuses a post that has the request id of a held message, but differs from that message.
-pub(super) fn check_held(state: &HubState, write: &Write) -> Result<(), AccessRefusal> {
-    let is_same = scope_of(state, write.forum.key, write.opens()).and_then(|scope| {
-        let entry = state.sites().get(&Key { scope, kind: Kind::Held, id: write.request_id.0 })?;
-        let Value::Held(held) = &entry.value else { return None };
-        Some(is_held_as(write.post()?, held, state.sites().is_desk(scope)))
-    });
-    if is_same == Some(false) { Err(AccessRefusal::KeyReused) } else { Ok(()) }
+/// Returns whether two `msg_id`s are fingerprints of different posts. AtomJump's pages send no fingerprint.
+fn is_other_post(first: &str, second: &str) -> bool {
+    first != second && [first, second].iter().all(|id| id.starts_with(FINGERPRINT_MARK))
 }
 
-/// Whether a post repeats the held message that has its request id. At a desk, a visitor's recipient does not count.
-fn is_held_as(post: &Post, held: &v1::HeldMessage, is_desk: bool) -> bool {
-    let has_recipient = match post.recipient {
-        Recipient::User(user) => held.recipient == user,
-        recipient => held.recipient == 0 && held.to_staff == (recipient == Recipient::Staff),
+/// Returns the message with this request id that the site of a write holds for approval.
+pub(super) fn held<'a>(state: &'a HubState, write: &Write, id: RequestId) -> Option<&'a v1::HeldMessage> {
+    let scope = scope_of(state, write.forum.key, write.opens())?;
+    let Value::Held(held) = &state.sites().get(&Key { scope, kind: Kind::Held, id: id.0 })?.value else {
+        return None;
     };
-    held.reply_to == post.reply_to.map_or(0, MessageId::get) && (is_desk || has_recipient)
+    Some(held)
+}
+
+/// Refuses a post that has the request id of a held message, but differs from that message.
+pub(super) fn check_held(state: &HubState, write: &Write) -> Result<(), AccessRefusal> {
+    match held(state, write, write.request_id).zip(write.msg_id.as_deref()) {
+        Some((held, msg_id)) if is_other_post(&held.msg_id, msg_id) => Err(AccessRefusal::KeyReused),
+        _ => Ok(()),
+    }
+}
+
+/// Returns the request id under which a held message is published.
+///
+/// Other sites do not see a held message, so its author may have used its key there. The log would take it for a retry of that post.
+pub(super) fn id_of_approval(state: &HubState, write: &Write) -> RequestId {
+    let first = state.receipt(write.request_id).and_then(|receipt| receipt.lid);
+    match first.zip(write.msg_id.as_deref()) {
+        Some((first, msg_id)) if is_other_post(&first, msg_id) => {
+            let hash = Sha256::new().chain_update(write.request_id.0).chain_update(msg_id).finalize();
+            RequestId(*hash.first_chunk().expect("SHA-256 has 32 bytes"))
+        }
+        _ => write.request_id,
+    }
 }
 
 #[cfg(test)]

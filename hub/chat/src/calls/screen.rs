@@ -122,7 +122,7 @@ impl Calls {
         }
     }
 
-    pub(super) async fn store_entry(&self, entry: Entry, deadline: Instant) -> Result<(), ProposeError> {
+    pub(crate) async fn store_entry(&self, entry: Entry, deadline: Instant) -> Result<(), ProposeError> {
         let change = v1::ChangeSites {
             scope: entry.key.scope.to_bytes(),
             store: vec![entry.to_wire()],

@@ -151,8 +151,6 @@ impl Calls {
                 Err(_) if forum.is_some_and(was_closed) => {
                     self.find(&call, (&asked, &wanted), None, deadline).await
                 }
-                // Who may not read the forum finds nothing.
-                Ok(None) => self.find(&call, (&asked, &wanted), None, deadline).await,
                 found => found,
             };
             let picture = |name: UploadName| {
@@ -165,7 +163,7 @@ impl Calls {
                         .map(known)
                 })
             };
-            Ok(found?.ok_or(AccessRefusal::Closed)?.answer(picture, |page| match wanted.by_sha224 {
+            Ok(found?.ok_or(AccessRefusal::ShutOut)?.answer(picture, |page| match wanted.by_sha224 {
                 true => HEXLOWER.encode(&Sha224::digest(page)),
                 false => HEXLOWER.encode(&Sha256::digest(page)),
             }))

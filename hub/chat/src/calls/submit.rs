@@ -13,7 +13,7 @@ use loop_hub_gateway::{
 };
 use loop_net::traces::Span;
 use loop_proto::{sites::Denial, v1};
-use loop_raft_store::machine::{deletions::WITHDRAWN, level};
+use loop_raft_store::machine::{HubState, deletions::WITHDRAWN, level};
 use tokio::time::{Instant, sleep};
 
 use super::{
@@ -33,7 +33,11 @@ impl Calls {
     #[doc(hidden)]
     pub fn submit(&self, mut write: Write, deadline: Instant) -> BoxFuture<'_, Result<Sent, MessageError>> {
         Box::pin(async move {
+            let named = write.forum.key;
             self.route_write(&mut write, deadline).await?;
+            self.choose_identity(&mut write, deadline).await?;
+            self.check_session(&write, deadline).await?;
+            self.check_conversation(&write, named, deadline).await?;
             // The rarer actions are boxed, so that the future of a post stays small.
             match &write.action {
                 Action::Post(_) => return self.submit_post(&mut write, deadline).await,
@@ -73,8 +77,28 @@ impl Calls {
         sender: &v1::Sender,
         deadline: Instant,
     ) -> Result<Committed, CallError> {
+        write.request_id = self.log.read(|state| repeats::id_of_approval(state, &write));
         let original = self.resolve(&mut write, deadline).await?;
         self.commit(&mut write, &original, Purpose::Approval(sender), deadline).await
+    }
+
+    /// Gives a post its identity of version 1 while such hubs may get a retry, or if an earlier attempt has had that identity.
+    async fn choose_identity(&self, write: &mut Write, deadline: Instant) -> Result<(), CallError> {
+        let Some(former) = write.v1_identity.take() else { return Ok(()) };
+        if self.log.read(HubState::level) < level::SAFE_DEFAULTS {
+            // Another hub may know already that the upgrade is over.
+            Box::pin(self.log.fresh(deadline)).await?;
+        }
+        let is_needed = self.log.read(|state| {
+            state.level() < level::SAFE_DEFAULTS
+                || state.has_request(former.request_id)
+                || repeats::held(state, write, former.request_id).is_some()
+        });
+        if is_needed {
+            write.request_id = former.request_id;
+            write.msg_id = Some(former.msg_id);
+        }
+        Ok(())
     }
 
     pub(super) async fn submit_post(

@@ -2,7 +2,7 @@
 
 use futures::future::BoxFuture;
 use loop_atomjump::{Session, Unread, UnreadCounter};
-use loop_hub_gateway::{CallError, ClientCall};
+use loop_hub_gateway::{AccessRefusal, CallError, ClientCall};
 use loop_raft_store::machine::HubState;
 use tokio::time::Instant;
 
@@ -57,7 +57,8 @@ impl Calls {
             let entered = self
                 .enter(&call.request.session_id, call.from, Some(forum), messages, deadline, begin)
                 .await?;
-            let Some(Entered { found: Some(mut counter), grant: Some(grant), floor }) = entered else {
+            let entered = entered.ok_or(AccessRefusal::ShutOut)?;
+            let Entered { found: Some(mut counter), grant: Some(grant), floor } = entered else {
                 return Ok(none);
             };
             let mut has_all = true;

@@ -19,7 +19,7 @@ use loop_proto::{
     uploads::UploadName,
     v1::{self, RejectionCode, command},
 };
-use loop_raft_store::machine::{Exclusion, HubState, Principal, level};
+use loop_raft_store::machine::{Exclusion, HubState, Principal, level, receipts};
 use prost::Message;
 use tokio::time::{Instant, timeout_at};
 
@@ -82,7 +82,20 @@ impl Calls {
         if !is_removal && !self.is_retry(write) {
             self.log.check_memory()?;
         }
-        Ok(())
+        self.check_receipts(write, is_removal)
+    }
+
+    /// Makes a writer wait while the log could keep another receipt only by forgetting one early. A retry would then be written twice.
+    fn check_receipts(&self, write: &Write, is_removal: bool) -> Result<(), CallError> {
+        if matches!(write.action, Action::Revise(..)) {
+            return Ok(());
+        }
+        let percent = if is_removal { receipts::REMOVALS_PERCENT } else { receipts::POSTS_PERCENT };
+        let (now, under_way) = (self.log.now(), self.waiters.len() as u64);
+        match self.log.read(|state| state.wait_for_receipt_ms(now, under_way, percent)) {
+            Some(wait_ms) if !self.is_retry(write) => Err(CallError::TooFast(wait_ms.div_ceil(1000))),
+            _ => Ok(()),
+        }
     }
 
     /// Takes a write through screening into the log, and waits until its result is committed.
@@ -99,6 +112,7 @@ impl Calls {
         };
         if approved.is_none() {
             self.keep_private(write, original)?;
+            self.check_recipient(write, deadline).await?;
         }
         if let Action::Delete(id) = write.action {
             Box::pin(self.check_deletable(write, id, deadline)).await?;

@@ -18,6 +18,7 @@ use loop_raft_store::machine::{
 use tokio::task::coop::consume_budget;
 
 use super::inventory::{Fate, Removal, fate};
+use crate::access::logouts;
 
 /// Logouts that are proposed together. One by one, each would cost two round trips between hubs.
 const LOGOUTS_AT_ONCE: usize = 64;
@@ -98,6 +99,14 @@ pub(crate) async fn logged_in_as(log: &AgreedLog, email: &str) -> Vec<String> {
 }
 
 pub(crate) async fn log_out(log: &AgreedLog, sessions: Vec<String>) -> Result<(), ProposeError> {
+    let now = log.now();
+    if let Some(record) = log.read(|state| logouts::record(state, &sessions, now)) {
+        match log.propose(Body::ChangeSites(record), PROPOSE_WITHIN).await {
+            // The sessions must end even if there is no room to remember that.
+            Ok(()) | Err(ProposeError::Rejected(_)) => {}
+            Err(error) => return Err(error),
+        }
+    }
     for batch in sessions.chunks(LOGOUTS_AT_ONCE) {
         let log_out = |session_id| log.propose(Body::LogOut(v1::LogOut { session_id }), PROPOSE_WITHIN);
         try_join_all(batch.iter().cloned().map(log_out)).await?;

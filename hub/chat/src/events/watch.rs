@@ -9,7 +9,7 @@ use futures::{
 use loop_atomjump::{Call, ReadView, Session, Shown, messages_shown, render_change};
 use loop_hub_consensus::log::{AgreedLog, Stale};
 use loop_hub_fleet::mesh::company::Seat;
-use loop_hub_gateway::{CallError, Change, ClientCall};
+use loop_hub_gateway::{AccessRefusal, CallError, Change, ClientCall};
 use loop_proto::ids::{ForumId, ForumKey};
 use tokio::{sync::watch, time::Instant};
 
@@ -112,6 +112,10 @@ impl Watching {
         };
         let (is_shown, (shown, json)) =
             calls.look(&self.session_id, self.from, forum, messages_shown(asked), deadline, look).await?;
+        // Whoever is shut out later gets an empty list, so that their page shows the messages no longer.
+        if !is_shown && self.shown.is_none() {
+            return Err(AccessRefusal::ShutOut.into());
+        }
         self.seat.shows(is_shown);
         if let Some(forum) = forum.filter(|_| self.shown.is_none()) {
             calls.traffic.read(forum);

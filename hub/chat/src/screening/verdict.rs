@@ -6,7 +6,10 @@ use loop_atomjump::{
     Message, Revision, clean_name,
     post::{Addressing, Post, Recipient},
 };
-use loop_hub_gateway::write::{Client, SessionKind, Write};
+use loop_hub_gateway::{
+    FINGERPRINT_MARK,
+    write::{Client, SessionKind, Write},
+};
 use loop_net::callers::network;
 use loop_proto::{
     ids::{ForumKey, HubTime, MessageId},
@@ -14,7 +17,7 @@ use loop_proto::{
     v1,
 };
 use loop_raft_store::machine::{
-    HubState,
+    HubState, level,
     sites::{Key, Kind, SiteRole},
 };
 use ring::hmac;
@@ -24,6 +27,9 @@ use super::{
     policy::{self, Act, Audience, Author, Ruling},
     pressure::Pressure,
 };
+
+/// A form can send any `msg_id`, and a receipt would not keep a longer one.
+const MSG_ID_BYTES_MAX: usize = 64;
 
 /// What becomes of a write that is not refused.
 pub enum Verdict {
@@ -173,7 +179,12 @@ impl<'a> Screening<'a> {
         if !self.state.has_room_to_hold(self.scope, sender.address, 0) {
             return Err(Denial::InboxFull);
         }
-        let message = Some(held_message(write, post, sender, reason));
+        let msg_id = write
+            .msg_id
+            .clone()
+            .filter(|id| id.starts_with(FINGERPRINT_MARK) && id.len() <= MSG_ID_BYTES_MAX);
+        let msg_id = msg_id.filter(|_| self.state.level() >= level::SAFE_DEFAULTS).unwrap_or_default();
+        let message = Some(held_message(write, post, sender, reason, msg_id));
         Ok(Verdict::Hold(Some(Box::new(v1::HoldMessage { scope: self.scope.to_bytes(), message }))))
     }
 
@@ -334,7 +345,13 @@ impl<'a> Screening<'a> {
     }
 }
 
-fn held_message(write: &Write, post: &Post, sender: v1::Sender, reason: &str) -> v1::HeldMessage {
+fn held_message(
+    write: &Write,
+    post: &Post,
+    sender: v1::Sender,
+    reason: &str,
+    msg_id: String,
+) -> v1::HeldMessage {
     v1::HeldMessage {
         forum: String::from_utf8_lossy(write.forum.name.as_deref().unwrap_or_default()).into_owned(),
         session_id: write.client.session_id.clone(),
@@ -350,6 +367,7 @@ fn held_message(write: &Write, post: &Post, sender: v1::Sender, reason: &str) ->
         base_url: write.client.base_url.clone(),
         payment_page: write.client.payment_page,
         page: sender.page,
+        msg_id,
         // The log fills these in.
         at_s: 0,
         user_id: 0,

@@ -10,7 +10,7 @@ use loop_proto::{
     sites::Scope,
     v1::{self, BotRight, command::Body},
 };
-use loop_raft_store::machine::sites::SiteRole;
+use loop_raft_store::machine::sites::{Entry, SiteRole, Value};
 use tokio::time::Instant;
 
 use super::{
@@ -63,9 +63,26 @@ pub(super) async fn revoke(cx: &Context<'_>, user: u32) -> Reply {
     // An open stream would go on showing the bot's private messages. If this fails, the owner can repeat the request. Until the record
     // is changed, a call of the bot begins its session again, so it is ended once more.
     log_out(cx, &bot).await?;
+    mark_revoked(cx, scope, user, &bot).await?;
     let reply = update(cx, (SiteRole::Owner, "revoke_bot"), remove).await?;
     log_out(cx, &bot).await?;
     Ok(reply)
+}
+
+/// Notes in the bot's identity that it was a bot. This bypasses `cx.change`, which would store the request's receipt too early.
+async fn mark_revoked(
+    cx: &Context<'_>,
+    site: Scope,
+    user_id: u32,
+    bot: &v1::SiteBot,
+) -> Result<(), SiteError> {
+    // A bot whose identity was erased has no user.
+    if user_id == 0 {
+        return Ok(());
+    }
+    let identity = v1::SiteIdentity { user_id, sub: bots::REVOKED_SUB.to_owned() };
+    let entry = Entry::new(site, bots::subject(&bot.session_id), Value::Identity(identity));
+    cx.calls.store_entry(entry, cx.deadline).await.map_err(|error| not_changed(&error))
 }
 
 async fn log_out(cx: &Context<'_>, bot: &v1::SiteBot) -> Result<(), SiteError> {

@@ -179,6 +179,7 @@ pub(super) async fn approve(cx: &Context<'_>, id: &str) -> Reply {
         return Err(SiteError::Invalid("only held messages are approved".to_owned()));
     };
     let mut write = write_of(held, &site, RequestId(entry.key.id));
+    write.msg_id = Some(held.msg_id.clone()).filter(|id| !id.is_empty());
     let key = write.forum.key;
     // Only its heir can write in the forum that a guest has handed over.
     let user_id = cx.read(|state| {

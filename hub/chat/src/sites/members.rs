@@ -20,6 +20,7 @@ pub(super) async fn list(cx: &Context<'_>, asked: v1::ListPage) -> Reply {
     let mut users: BTreeSet<u32> =
         sites.of_kind(site, Kind::Identity).filter_map(|entry| user_of(entry)).collect();
     cx.read(|state| state.bots(site).for_each(|(bot, _)| _ = users.remove(&bot)));
+    users.retain(|user| !sites.is_revoked_bot(site, *user));
     let (users, more) = page(
         users.into_iter().rev().filter(|user| !cx.read(|state| state.is_banned(site, *user, cx.now))),
         asked,

@@ -26,8 +26,10 @@ use crate::{
     },
 };
 
-/// Names that a moderator is shown of those whom a deletion would cover too.
+/// A moderator is shown at most so many names of a person's aliases.
 const ALIAS_NAMES_MAX: usize = 10;
+/// One deletion can name at most so many further users.
+const ALSO_DELETED_MAX: usize = 1000;
 
 /// What a scope knows of a user who has written there.
 #[derive(Default)]
@@ -76,7 +78,7 @@ impl Person {
         there.filter_map(|entry| Self::of(entry))
     }
 
-    /// Whether a neighbour is taken for the same person: a troll makes a new user with each session.
+    /// Whether a neighbour may be the same person: a troll makes a new user with each session.
     fn is_also(&self, state: &HubState, other: &Self) -> bool {
         // All robots are user 0, wherever they are.
         let is_anonymous = other.user != 0
@@ -85,17 +87,18 @@ impl Person {
         // Names that only look alike, as `Ian` and `Lan`, may be neighbours'.
         let is_named = !self.name.is_empty() && !self.name.starts_with("Anon ");
         let is_namesake = is_named && self.name.to_lowercase() == other.name.to_lowercase();
-        other.user == self.user || is_anonymous && (other.is_sessionless || is_namesake)
+        is_anonymous && (other.is_sessionless || is_namesake)
     }
 
-    /// With the users who are taken for the same person. A guest that they were is none of these: a deletion covers that guest only in
-    /// the conversation that was handed over.
-    fn users(&self, state: &HubState, scope: Scope) -> BTreeSet<u32> {
+    /// Returns the *aliases*: other users who may be the same person. That is a guess, so only a moderator can decide to act on it.
+    ///
+    /// A guest that they were is none of these: a deletion covers that guest only in the conversation that was handed over.
+    fn aliases(&self, state: &HubState, scope: Scope) -> BTreeSet<u32> {
         let is_former_self = |user: u32| {
             state.sites().inherited(self.user).any(|(site, _, guest)| site == scope && guest == user)
         };
         let aliases = self.neighbours(state, scope).filter(|other| self.is_also(state, other));
-        aliases.map(|other| other.user).filter(|user| !is_former_self(*user)).chain([self.user]).collect()
+        aliases.map(|other| other.user).filter(|user| *user != self.user && !is_former_self(*user)).collect()
     }
 
     /// A hub of an earlier release may finish a deletion, and knows no heirs in it. So it is told the guests who have nothing else here.
@@ -121,18 +124,19 @@ pub(super) fn show_user(cx: &Context<'_>, user: u32) -> Reply {
     let scope = cx.require(SiteRole::Moderator)?;
     cx.read(|state| {
         let person = Person::find(cx, state, scope, user)?;
-        let (users, user) = (person.users(state, scope), person.user);
+        let (alias_ids, user) = (person.aliases(state, scope), person.user);
         let Known { signed_on, sub, .. } = Known::of(state, scope, user);
         let (aliases, others): (Vec<_>, Vec<_>) = person
             .neighbours(state, scope)
             .filter(|other| other.user != user)
-            .partition(|other| users.contains(&other.user));
+            .partition(|other| alias_ids.contains(&other.user));
         let is_staff_there =
             others.iter().any(|other| state.user_role(scope, other.user) > SiteRole::Visitor);
         let names: BTreeSet<String> = aliases.iter().map(Person::shown).collect();
         let info = v1::UserInfo {
             name: person.shown(),
-            aliases: users.len() as u32 - 1,
+            aliases: alias_ids.len() as u32,
+            alias_ids: alias_ids.into_iter().take(ALSO_DELETED_MAX).collect(),
             alias_names: names.into_iter().take(ALIAS_NAMES_MAX).collect(),
             neighbours: others.iter().map(|other| other.user).collect::<BTreeSet<_>>().len() as u32,
             is_address_shared: person.address != 0
@@ -166,6 +170,13 @@ fn is_removed_member(cx: &Context<'_>, scope: Scope, user: u32) -> bool {
 pub(super) async fn ban(cx: &Context<'_>, asked: v1::BanUser) -> Reply {
     let scope = cx.require(SiteRole::Moderator)?;
     let mut person = cx.read(|state| Person::find(cx, state, scope, asked.user_id))?;
+    if !asked.delete_messages && !asked.also_user_ids.is_empty() {
+        return Err(SiteError::Invalid(
+            "also_user_ids needs delete_messages: ban each user separately".to_owned(),
+        ));
+    }
+    // A deletion that will be refused must not leave the ban behind.
+    cx.read(|state| find_all(cx, state, scope, &asked.also_user_ids))?;
     if person.name.is_empty() && cx.read(|state| state.sites().of_identity(person.user)) == Some(scope) {
         person.name = names_in_sessions(cx, &[person.user]).remove(&person.user).unwrap_or_default();
     }
@@ -191,7 +202,7 @@ pub(super) async fn ban(cx: &Context<'_>, asked: v1::BanUser) -> Reply {
     cx.change(scope, 0, [entry].into_iter().chain(event), Vec::new()).await?;
     // After the ban, so that nothing is written between the two.
     let deleted = if asked.delete_messages {
-        delete_messages(cx, asked.user_id).await?
+        delete_messages(cx, asked.user_id, &asked.also_user_ids).await?
     } else {
         v1::SiteReply::default()
     };
@@ -212,13 +223,28 @@ pub(super) async fn unban(cx: &Context<'_>, user: u32) -> Reply {
     Ok(v1::SiteReply::default())
 }
 
-pub(super) async fn delete_messages(cx: &Context<'_>, user: u32) -> Reply {
+fn find_all(
+    cx: &Context<'_>,
+    state: &HubState,
+    scope: Scope,
+    users: &[u32],
+) -> Result<Vec<Person>, SiteError> {
+    if users.len() > ALSO_DELETED_MAX {
+        return Err(SiteError::Invalid(format!("also_user_ids has at most {ALSO_DELETED_MAX} users")));
+    }
+    users.iter().map(|user| Person::find(cx, state, scope, *user)).collect()
+}
+
+pub(super) async fn delete_messages(cx: &Context<'_>, user: u32, also: &[u32]) -> Reply {
     let scope = cx.require(SiteRole::Moderator)?;
     let (person, users, purge) = cx.read(|state| {
         let person = Person::find(cx, state, scope, user)?;
-        let users = person.users(state, scope);
+        let others = find_all(cx, state, scope, also)?;
+        let named = || others.iter().chain([&person]);
+        let users: BTreeSet<u32> = named().map(|one| one.user).collect();
+        let guests = named().flat_map(|one| one.guests_for_old_hubs(state, scope));
         let purge = v1::Purge {
-            users: users.iter().copied().chain(person.guests_for_old_hubs(state, scope)).collect(),
+            users: users.iter().copied().chain(guests).collect(),
             before_message_id: u32::try_from(state.ids().message).unwrap_or(u32::MAX),
             through_record: state.newest(),
             at_s: cx.now.seconds(),
@@ -227,7 +253,7 @@ pub(super) async fn delete_messages(cx: &Context<'_>, user: u32) -> Reply {
     })?;
     let detail = match users.len() - 1 {
         0 => person.label(),
-        others => format!("{}, and {others} more sessions at their address", person.label()),
+        others => format!("{}, and {others} more users", person.label()),
     };
     let entry = Entry::new(scope, cx.random(), Value::Purge(purge));
     let removal = Removal::Messages { users: &users, scope };

@@ -259,7 +259,9 @@ async fn dispatch(cx: &Context<'_>, action: Action) -> Reply {
         Action::ListSites(page) => ownership::list(cx, page),
         Action::Ban(asked) => moderation::ban(cx, asked).await,
         Action::Unban(asked) => moderation::unban(cx, asked.user_id).await,
-        Action::DeleteMessages(asked) => moderation::delete_messages(cx, asked.user_id).await,
+        Action::DeleteMessages(asked) => {
+            moderation::delete_messages(cx, asked.user_id, &asked.also_user_ids).await
+        }
         Action::ListBans(page) => moderation::list_bans(cx, page),
         Action::Pin(asked) => moderation::pin(cx, asked.message_id).await,
         Action::Show(_) => ownership::show(cx),

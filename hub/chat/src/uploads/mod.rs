@@ -3,6 +3,7 @@
 //! Owns the order of that. How long a picture stays is the log's business; its bytes take the way of published files.
 
 pub mod helper;
+mod keys;
 mod picture;
 mod preparer;
 
@@ -67,8 +68,9 @@ impl Uploads {
         key: IdempotencyKey,
         deadline: Instant,
     ) -> Result<String, UploadError> {
-        let number = u128::from_be_bytes(key.derive("image", &hash_of(&sent).0)) as u64;
+        let number = keys::number_of(key, hash_of(&sent));
         self.log.fresh(deadline).await.map_err(CallError::from)?;
+        self.log.read(|state| keys::check_unused(state, session, number)).map_err(CallError::from)?;
         self.store_as(session, sent, number, deadline).await
     }
 

@@ -8,7 +8,6 @@ use loop_proto::v1::{self, ListPage, NoArguments, site_request::Action};
 use super::environment::Run;
 use crate::{
     args::site::{BanUser, SiteCommand, SiteUser},
-    table::clean,
     view::{SiteList, SiteView},
 };
 
@@ -70,8 +69,15 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
             C::RotateKey(site) => (&site.id, "", Action::RotateKey(NoArguments {})),
             C::RetireKey(site) => (&site.id, "", Action::RetireKey(NoArguments {})),
             C::DeleteMessages { who, yes } => {
-                self.confirm_deletion(who, *yes).await?;
-                (&who.site, "", Action::DeleteMessages(v1::DeleteMessages { user_id: who.user }))
+                self.confirm_deletion(*yes)?;
+                (
+                    &who.site,
+                    "",
+                    Action::DeleteMessages(v1::DeleteMessages {
+                        user_id: who.user,
+                        also_user_ids: Vec::new(),
+                    }),
+                )
             }
             C::Remove { site, yes } => {
                 if !yes {
@@ -170,24 +176,11 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
         shown.ok().and_then(|reply| reply.user).unwrap_or_default()
     }
 
-    async fn confirm_deletion(&mut self, who: &SiteUser, is_confirmed: bool) -> Result<(), AdminError> {
+    fn confirm_deletion(&mut self, is_confirmed: bool) -> Result<(), AdminError> {
         if is_confirmed {
             return Ok(());
         }
-        let others = match self.user_info(who).await {
-            v1::UserInfo { aliases: 0, .. } => String::new(),
-            info => format!(
-                " The same goes for {} more sessions at their address: {}.",
-                info.aliases,
-                info.alias_names.join(", ")
-            ),
-        };
-        self.confirm(
-            &clean(&format!(
-                "This deletes all that the user has written in the site.{others} It cannot be undone."
-            )),
-            "delete",
-        )
+        self.confirm("This deletes all that the user has written in the site. It cannot be undone.", "delete")
     }
 
     async fn ban(&mut self, asked: &BanUser) -> Result<Action, AdminError> {
@@ -208,6 +201,7 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
             seconds,
             address: asked.address,
             delete_messages: false,
+            also_user_ids: Vec::new(),
         }))
     }
 }

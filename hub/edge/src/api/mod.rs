@@ -39,7 +39,7 @@ use crate::{
     answer::{self, Answer},
     body::{Bodies, Form, waits_for_continue},
     forms,
-    gateway::{CallError, PostWarning, UploadError},
+    gateway::{CallError, UploadError},
     programs::{ForumRpc, Way, status},
     readiness, route,
     shim::{self, Head, Rules},
@@ -145,8 +145,8 @@ impl Api<'_> {
             Action::WhoAmI => ok(&rpc.who_am_i(request.typed()?).await?),
             Action::RequestPasswordReset => ok(&rpc.request_password_reset(request.typed()?).await?),
             Action::SendMessage => {
-                let (sent, warning) = rpc.send(&request.typed()?).await?;
-                posted(sent, warning)
+                let sent = rpc.send_message(request.typed()?).await?;
+                reply(if sent.get_ref().held { StatusCode::ACCEPTED } else { StatusCode::CREATED }, &sent)
             }
             Action::ListMessages => answer::json(StatusCode::OK, rpc.list_json(&request.typed()?).await?),
             Action::GetMessage => ok(&rpc.get_message(request.typed()?).await?),
@@ -235,21 +235,6 @@ fn metadata(headers: &HeaderMap) -> Result<MetadataMap, Status> {
         ));
     }
     Ok(MetadataMap::from_headers(headers))
-}
-
-fn posted(sent: v1::SendMessageReply, warning: Option<PostWarning>) -> Answer {
-    /// The reply's own fields stay in front, where scripts that search the text expect them.
-    #[derive(Serialize)]
-    struct Posted {
-        #[serde(flatten)]
-        sent: v1::SendMessageReply,
-        #[serde(skip_serializing_if = "Option::is_none")]
-        warning: Option<serde_json::Value>,
-    }
-
-    let status = if sent.held { StatusCode::ACCEPTED } else { StatusCode::CREATED };
-    let warning = warning.map(|warning| json!({ "code": warning.code(), "detail": warning.to_string() }));
-    reply(status, &Response::new(Posted { sent, warning }))
 }
 
 fn ok<T: Serialize>(response: &Response<T>) -> Answer {

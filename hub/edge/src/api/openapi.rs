@@ -14,7 +14,7 @@ use super::{
     problem,
     schema::{Field, Kind, Message, SCHEMA},
 };
-use crate::{gateway::PostWarning, route::API_ROOT};
+use crate::route::API_ROOT;
 
 const ABOUT: &str = "Messages, events and sites. Send a session in the header loop-session, or a bot's token as a bearer token. \
     With a site's id in the header loop-site, a call is refused unless its forum is in that site. \
@@ -69,17 +69,6 @@ fn describe() -> Value {
                 "bot": { "type": "http", "scheme": "bearer" },
             },
         },
-    })
-}
-
-/// Describes the field that JSON has in place of gRPC's metadata `loop-warning`.
-fn post_warning() -> Value {
-    let codes = PostWarning::ALL.map(PostWarning::code);
-    json!({
-        "type": "object",
-        "description": "The post is accepted, but may not have the intended effect.",
-        "properties": { "code": { "type": "string", "enum": codes }, "detail": { "type": "string" } },
-        "required": ["code", "detail"],
     })
 }
 
@@ -260,9 +249,6 @@ impl Schemas {
             let Message { fields, has_nulls, comment } = &SCHEMA.messages[name];
             let mut schema = self.object(name, &Vec::from_iter(fields), *has_nulls);
             schema["description"] = comment.as_str().into();
-            if name == "SendMessageReply" {
-                schema["properties"]["warning"] = post_warning();
-            }
             // Requests may leave out any field. Events leave out empty lists.
             if !IN_REQUESTS.contains(name) {
                 let is_present = |field: &&Field| {

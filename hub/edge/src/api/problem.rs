@@ -23,15 +23,18 @@ pub const STATUSES: [(StatusCode, &str); 13] = [
     (StatusCode::BAD_REQUEST, "A field is missing, unknown or malformed: INVALID_ARGUMENT."),
     (
         StatusCode::UNAUTHORIZED,
-        "It needs a session, or the password or token is wrong: UNAUTHENTICATED, BAD_TOKEN.",
+        "It needs a session, the session has ended, or the password or token is wrong: UNAUTHENTICATED, SESSION_ENDED, BAD_TOKEN.",
     ),
     (
         StatusCode::FORBIDDEN,
-        "The caller may not do this: PERMISSION_DENIED, FORUM_PASSWORD, READ_ONLY, NOT_AUTHOR, TOKEN_RIGHT, HIDDEN, BANNED, CLOSED, and other rules of a site.",
+        "The caller may not do this: PERMISSION_DENIED, FORUM_PASSWORD, READ_ONLY, NOT_AUTHOR, NOT_OF_TEAM, TOKEN_RIGHT, HIDDEN, BANNED, CLOSED, and other rules of a site.",
     ),
     (StatusCode::NOT_FOUND, "What it names does not exist for the caller: NOT_FOUND."),
     (StatusCode::REQUEST_TIMEOUT, "The body did not arrive in time: TOO_SLOW."),
-    (StatusCode::CONFLICT, "It cannot be done as things are: FAILED_PRECONDITION, NO_STAFF."),
+    (
+        StatusCode::CONFLICT,
+        "It cannot be done as things are: FAILED_PRECONDITION, NO_STAFF, NO_VISITOR, VISITOR_READS.",
+    ),
     (StatusCode::PAYLOAD_TOO_LARGE, "The body or a field is above its limit: TOO_LONG."),
     (StatusCode::URI_TOO_LONG, "The URL is above its limit: URL_TOO_LONG."),
     (StatusCode::UNPROCESSABLE_ENTITY, "The idempotency key is that of another request: KEY_REUSED."),

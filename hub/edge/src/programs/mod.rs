@@ -9,6 +9,7 @@ mod events;
 mod followers;
 mod following;
 pub(crate) mod health;
+mod keys;
 mod messages;
 pub mod reflection;
 mod service;

@@ -16,7 +16,7 @@ use loop_proto::{
 };
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
-use tonic::{Code, Request, Response, Status, metadata::MetadataValue};
+use tonic::{Code, Request, Response, Status};
 
 use super::{
     asked::{self, Caller},
@@ -26,10 +26,7 @@ use crate::{
     answer::{GRACE, in_time},
     config::HttpConfig,
     environment::Environment,
-    gateway::{
-        CallError, ClientCall, ForumError, Forums, Identified, PostWarning,
-        write::{self, Write},
-    },
+    gateway::{CallError, ClientCall, ForumError, Forums, Identified, write},
     session::Session,
     sites,
     watching::Watching,
@@ -133,15 +130,6 @@ impl ForumRpc {
     pub fn server(self) -> ForumServer {
         ForumServiceServer::new(self).max_decoding_message_size(REQUEST_BYTES_MAX)
     }
-}
-
-/// The warning travels as metadata, because a new field would break Rust programs that construct a reply.
-fn with_warning<T>((reply, warning): (T, Option<PostWarning>)) -> Response<T> {
-    let mut response = Response::new(reply);
-    if let Some(warning) = warning {
-        response.metadata_mut().insert(PostWarning::METADATA, MetadataValue::from_static(warning.code()));
-    }
-    response
 }
 
 /// What comes of a call; `late`, if nothing does in time.
@@ -268,7 +256,7 @@ impl ForumService for ForumRpc {
     }
 
     async fn post(&self, request: Request<v1::PostRequest>) -> Result<Response<v1::PostReply>, Status> {
-        self.post_leniently(&request, request.get_ref(), None).await.map(with_warning)
+        self.post_leniently(&request, request.get_ref(), None).await.map(Response::new)
     }
 
     async fn reply(&self, request: Request<v1::ReplyRequest>) -> Result<Response<v1::PostReply>, Status> {
@@ -277,13 +265,13 @@ impl ForumService for ForumRpc {
             return Err(Status::invalid_argument("a reply needs post and reply_to"));
         };
         let original = MessageId::new(*reply_to).zip(Some(reply_name.as_str()));
-        self.post_leniently(&request, post, original).await.map(with_warning)
+        self.post_leniently(&request, post, original).await.map(Response::new)
     }
 
     async fn hide(&self, request: Request<v1::HideRequest>) -> Result<Response<v1::HideReply>, Status> {
         let v1::HideRequest { forum, id } = request.get_ref();
         let write = self.change(&request, forum, *id, write::Action::Delete).await?;
-        self.submit(&request, Write { is_strict: false, ..write }).await?;
+        self.submit(&request, write).await?;
         Ok(Response::new(v1::HideReply {}))
     }
 
@@ -309,8 +297,7 @@ impl ForumService for ForumRpc {
         let (limit, before) = (asked::page_size(page)?, MessageId::new(page.before_id));
         let call = self.reader(&request).await?.reads(&page.forum, &*self.env)?;
         let read = self.forums.messages(call, before, limit, within);
-        let messages = served(within, CallError::Timeout, read).await?;
-        Ok(Response::new(v1::ReadReply { messages }))
+        served(within, CallError::Timeout, read).await.map(Response::new)
     }
 
     async fn watch(&self, request: Request<v1::WatchRequest>) -> Result<Response<Self::WatchStream>, Status> {
@@ -327,7 +314,7 @@ impl ForumService for ForumRpc {
         &self,
         request: Request<v1::SendMessageRequest>,
     ) -> Result<Response<v1::SendMessageReply>, Status> {
-        self.send(&request).await.map(with_warning)
+        self.send(&request).await.map(Response::new)
     }
 
     async fn list_messages(

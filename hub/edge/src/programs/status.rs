@@ -38,7 +38,6 @@ pub fn of_message(error: &MessageError) -> Status {
         MessageError::Forum(error) => return refused(error),
         MessageError::Revision(error) => return not_revised(*error),
         MessageError::NotAuthor => (Code::PermissionDenied, "NOT_AUTHOR"),
-        MessageError::NoStaff => (Code::FailedPrecondition, "NO_STAFF"),
         _ => return Status::not_found(error.to_string()),
     };
     told(code, error.to_string(), reason, None)

@@ -65,8 +65,11 @@ impl Forums for Cluster {
         _: Option<MessageId>,
         limit: usize,
         _: Duration,
-    ) -> BoxFuture<'_, Result<Vec<v1::ForumMessage>, ForumError>> {
-        self.answer(call, vec![v1::ForumMessage::default(); limit])
+    ) -> BoxFuture<'_, Result<v1::ReadReply, ForumError>> {
+        self.answer(
+            call,
+            v1::ReadReply { messages: vec![v1::ForumMessage::default(); limit], incomplete: false },
+        )
     }
 
     fn follow(
@@ -178,7 +181,9 @@ async fn a_message_that_is_sent_again_is_the_same_request_and_nobody_is_told_the
     }
     let asked = cluster.asked.lock();
     let same: Vec<bool> = asked.iter().map(|call| call.request_id == asked[0].request_id).collect();
-    assert_eq!(same, [true, true, false, false, false]);
+    assert_eq!(same, [true, true, true, false, false]);
+    let fingerprint = |index: usize| asked[index].params.get("msg_id");
+    assert!(fingerprint(0) == fingerprint(1) && fingerprint(0) != fingerprint(2));
     let first = &asked[0];
     assert!(
         first.creates_message && first.opens.is_some() && !format!("{:?}", first.request).contains(SESSION)
@@ -194,7 +199,6 @@ async fn an_implementation_of_the_released_trait_gets_each_write_as_a_call() {
         post.metadata_mut().insert(name, value.parse().unwrap());
     }
     service.post(post).await.unwrap();
-    service.hide(by(SESSION, v1::HideRequest { forum: "f".into(), id: 7 })).await.unwrap();
     let stop = v1::SetTypingRequest { forum: "f".into(), typing_id: 8, stop: true, ..Default::default() };
     service.set_typing(by(SESSION, stop)).await.unwrap();
 
@@ -203,8 +207,7 @@ async fn an_implementation_of_the_released_trait_gets_each_write_as_a_call() {
     assert!(asked[0].has_weak_session() && !asked[0].is_sessionless());
     assert_eq!(asked[0].params.text("proof").as_deref(), Some("17"));
     assert_eq!(asked[0].params.text("loop-site").as_deref(), Some("tea"));
-    assert_eq!(asked[1].request.form, "passcode=f&mid=7");
-    assert_eq!(asked[2].request.form, "passcode=f&mid=8&just_typing=on");
+    assert_eq!(asked[1].request.form, "passcode=f&mid=8&just_typing=on");
 }
 
 #[tokio::test]

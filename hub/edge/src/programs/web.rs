@@ -14,7 +14,7 @@ use crate::answer::{self, Answer};
 pub const SENT: &str = "authorization, content-type, grpc-timeout, idempotency-key, loop-proof, loop-session, loop-site, x-grpc-web, x-user-agent";
 /// What they may read beside the answer: an answer without a message has its status among the headers.
 const READ: HeaderValue = HeaderValue::from_static(
-    "grpc-status, grpc-message, grpc-status-details-bin, grpc-retry-pushback-ms, loop-challenge, loop-warning",
+    "grpc-status, grpc-message, grpc-status-details-bin, grpc-retry-pushback-ms, loop-challenge",
 );
 
 const PATH: &str = "/loop.p2p.v1.ForumService/";

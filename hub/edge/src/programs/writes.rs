@@ -1,29 +1,26 @@
 //! Converts the requests of the JSON API and of gRPC that change a forum into a [`Write`], and submits it.
-//!
-//! A retry may reach a hub of another release, so the way in which a request id is derived must never change.
 
-use data_encoding::HEXLOWER;
 use loop_atomjump::post::{Post, Recipient};
 use loop_proto::{
-    ids::{ForumKey, MessageId, RequestId},
+    ids::{ForumKey, MessageId},
     session::SessionSecret,
     v1::{self, BotRight},
 };
-use sha2::{Digest, Sha256};
 use tonic::{Request, Status};
 
 use super::{
     asked::{self, Caller, check_size, forum_name, message_id},
+    keys::KeyedPost,
     messages::answered,
     service::ForumRpc,
     status,
 };
 use crate::{
     gateway::{
-        CallError, FINGERPRINT_MARK, PostWarning, Sent,
-        write::{Action, Target, Write},
+        CallError, Sent,
+        write::{Action, Target, V1Identity, Write},
     },
-    request_id::{self, Commit},
+    request_id,
 };
 
 /// The most characters in the key of a post. A receipt would not keep more.
@@ -34,7 +31,7 @@ impl ForumRpc {
     pub(crate) async fn send(
         &self,
         request: &Request<v1::SendMessageRequest>,
-    ) -> Result<(v1::SendMessageReply, Option<PostWarning>), Status> {
+    ) -> Result<v1::SendMessageReply, Status> {
         let asked = request.get_ref();
         let caller = self.caller(request, Some(BotRight::Write)).await?;
         let key = &asked.idempotency_key;
@@ -48,33 +45,23 @@ impl ForumRpc {
 
         let session = caller.session(&*self.env);
         let client = caller.as_writer(&session);
-        let msg_id = if key.is_empty() { String::new() } else { fingerprint(&post) };
-        // A proof of work is for one message. Without a key of the sender's, the proof's seed keeps it from being used again.
-        let seed = client.proof.as_deref().and_then(|proof| Some(proof.split_once('.')?.0));
-        let key = if key.is_empty() { seed.unwrap_or_default() } else { key };
-        let id = if key.is_empty() {
-            request_id::unique(&*self.env)
-        } else if session.given {
-            keyed_id(session.secret(), forum.key, key, &post)
-        } else {
-            // Each attempt gets a new session, so a retry is recognised by everything else that it says.
-            let sender = format!("{} {:?} {}", client.address, post.recipient, post.name);
-            keyed_id(SessionSecret::new(&sender), forum.key, key, &post)
-        };
-        let write = Write {
+        let mut write = Write {
             is_strict: true,
-            msg_id: Some(msg_id),
+            msg_id: Some(String::new()),
             page_url: Some(asked.page_url.clone()),
-            ..Write::new(id, client, forum, Action::Post(post))
+            ..Write::new(request_id::unique(&*self.env), client, forum, Action::Post(post))
         };
+        let has_key = apply_key(&mut write, session.given.then(|| session.secret()), key);
 
-        let (sent, warning) = self.submit_post(request, write).await?;
-        let session = (!session.given).then(|| session.secret().expose().to_owned());
-        let reply = match sent {
+        let sent = self.submit(request, write).await?;
+        // Only the attempt that has written the message has stored its session. Any other session is not the author's.
+        let within = asked::within(request.metadata(), self.read_within);
+        let is_authors = !session.given && (!has_key || self.forums.has_session(session.key(), within).await);
+        let session = is_authors.then(|| session.secret().expose().to_owned());
+        Ok(match sent {
             Sent::Published(id) => v1::SendMessageReply { id: id.get(), held: false, session },
             _ => v1::SendMessageReply { id: 0, held: true, session },
-        };
-        Ok((reply, warning))
+        })
     }
 
     /// Serves `Post` and `Reply`, which follow AtomJump's rules. `original` has the id and the author of the message replied to.
@@ -83,7 +70,7 @@ impl ForumRpc {
         request: &Request<T>,
         asked: &v1::PostRequest,
         original: Option<(MessageId, &str)>,
-    ) -> Result<(v1::PostReply, Option<PostWarning>), Status> {
+    ) -> Result<v1::PostReply, Status> {
         let caller = self.writer(request).await?;
         let key = &asked.request_id;
         if !(1..=KEY_CHARS_MAX).contains(&key.chars().count()) {
@@ -101,17 +88,21 @@ impl ForumRpc {
         }
         check_post(&post)?;
 
-        // Where an operator gives only a forum's key, released hubs derive the id as if its hex digits were the name.
-        let hashed_forum =
-            if forum.name.is_some() { forum.key } else { ForumKey::of_name(forum.key.to_hex().as_bytes()) };
         let session = caller.session(&*self.env);
-        let id = keyed_id(session.secret(), hashed_forum, key, &post);
-        let mut write = Write::new(id, caller.as_writer(&session), forum, Action::Post(post));
-        write.msg_id = Some(key.clone());
+        let keyed = KeyedPost { sender: session.secret(), key, forum: forum.key, post: &post };
+        // Where an operator gives only a forum's key, hubs of version 1 derive the id as if its hex digits were the name.
+        let v1_forum =
+            if forum.name.is_some() { forum.key } else { ForumKey::of_name(forum.key.to_hex().as_bytes()) };
+        let v1_id = KeyedPost { forum: v1_forum, ..keyed }.id_with_text();
+        let id = keyed.request_id();
+        let write = Write {
+            msg_id: Some(keyed.fingerprint()),
+            v1_identity: Some(V1Identity { request_id: v1_id, msg_id: key.clone() }),
+            ..Write::new(id, caller.as_writer(&session), forum, Action::Post(post))
+        };
 
-        let (sent, warning) = self.submit_post(request, write).await?;
-        let id = sent.published().map_err(|error| status::refused(&error))?;
-        Ok((v1::PostReply { id: id.get() }, warning))
+        let id = self.submit(request, write).await?.published().map_err(|error| status::refused(&error))?;
+        Ok(v1::PostReply { id: id.get() })
     }
 
     /// Serves `SetTyping`. Returns the id of the notice, or 0 if nobody is shown one.
@@ -160,17 +151,32 @@ impl ForumRpc {
         let within = asked::within(request.metadata(), self.write_within);
         answered(within, CallError::Indeterminate, self.forums.submit(write, within)).await
     }
+}
 
-    async fn submit_post<T: Sync>(
-        &self,
-        request: &Request<T>,
-        write: Write,
-    ) -> Result<(Sent, Option<PostWarning>), Status> {
-        let within = asked::within(request.metadata(), self.write_within);
-        let warning = self.forums.post_warning(&write, within);
-        let sent = self.submit(request, write).await?;
-        Ok((sent, warning.await))
+/// Makes the retries of a `SendMessage` recognisable, and returns whether they are. `session` is the one that the caller has named.
+fn apply_key(write: &mut Write, session: Option<SessionSecret<'_>>, key: &str) -> bool {
+    let Action::Post(post) = &write.action else { return false };
+    // Without a session, each attempt gets a new one. The sender's address then stands in for it.
+    let address = write.client.address;
+    let described = session.is_none().then(|| format!("{address} {:?} {}", post.recipient, post.name));
+    let sender = session.unwrap_or_else(|| SessionSecret::new(described.as_deref().unwrap_or_default()));
+    let keyed = KeyedPost { sender, key, forum: write.forum.key, post };
+
+    if key.is_empty() {
+        // A proof of work is for one message, so its seed serves as a key.
+        let seed = write.client.proof.as_deref().and_then(|proof| Some(proof.split_once('.')?.0));
+        let Some(key) = seed.filter(|seed| !seed.is_empty()) else { return false };
+        write.request_id = KeyedPost { key, ..keyed }.id_with_text();
+        return true;
     }
+
+    write.v1_identity = Some(V1Identity { request_id: keyed.id_with_text(), msg_id: keyed.v1_fingerprint() });
+    // No session id has a blank.
+    let address = format!("address {address}");
+    let keyed = KeyedPost { sender: session.unwrap_or_else(|| SessionSecret::new(&address)), ..keyed };
+    write.request_id = keyed.request_id();
+    write.msg_id = Some(keyed.fingerprint());
+    true
 }
 
 /// Reads the post of `SendMessage`, and refuses it if storing it would alter it.
@@ -194,28 +200,6 @@ fn check_post(post: &Post) -> Result<(), Status> {
         return Err(Status::invalid_argument("there is nothing to be seen in text"));
     }
     post.check_lengths().map_err(|error| status::of_field(&error))
-}
-
-fn keyed_id(session: SessionSecret<'_>, forum: ForumKey, key: &str, post: &Post) -> RequestId {
-    request_id::of_commit(&Commit {
-        session,
-        forum,
-        msg_id: key.as_bytes(),
-        text: post.text.as_bytes(),
-        page: None,
-    })
-}
-
-/// Hashes those parts of a post that its request id does not cover. The typing notice is left out, because it may have been
-/// created between two attempts.
-fn fingerprint(post: &Post) -> String {
-    let recipient = match post.recipient {
-        Recipient::User(user) => user.to_string(),
-        recipient => (recipient == Recipient::Staff).to_string(),
-    };
-    let hash =
-        Sha256::digest(format!("{recipient} {} {}", post.reply_to.map_or(0, MessageId::get), post.name));
-    format!("{FINGERPRINT_MARK}{}", HEXLOWER.encode(&hash[..6]))
 }
 
 const fn recipient(user: u32) -> Recipient {

@@ -15,7 +15,7 @@ use loop_proto::{
 };
 use metrics_exporter_prometheus::PrometheusBuilder;
 
-use crate::support::{Asked, Client, Response, json, start, start_usual, usual};
+use crate::support::{Asked, BREAKS_OFF, Client, Response, json, start, start_usual, usual};
 
 const SESSION: &str = "e9kk7qp45o5r85vr5bkrfr6ran";
 const COOKIE: (&str, &str) = ("Cookie", "PHPSESSID=e9kk7qp45o5r85vr5bkrfr6ran");
@@ -390,6 +390,30 @@ async fn a_download_is_json_without_a_callback_or_a_file_with_a_name() {
         let disposition = format!("attachment; filename={name}");
         assert_eq!(file.header("content-disposition"), Some(disposition.as_str()));
     }
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn a_file_that_fails_midway_lacks_its_last_chunk() {
+    let server = start(HttpConfig::default(), |_| {
+        Ok(Answer {
+            status: 200,
+            content_type: download::CSV,
+            body: BREAKS_OFF.to_vec(),
+            ..Answer::default()
+        })
+    })
+    .await;
+    let mut client = server.connect().await;
+    client.send(b"GET /download.php?passcode=f&format=csv HTTP/1.1\r\nHost: hub\r\n\r\n").await;
+    let mut received = Vec::new();
+    while client.more(&mut received).await > 0 {}
+    let received = String::from_utf8(received).unwrap();
+    assert!(
+        received.contains("transfer-encoding: chunked") && received.contains("messages.csv"),
+        "{received}"
+    );
+    assert!(received.ends_with("the first part\r\n"), "{received}");
     server.stop().await;
 }
 

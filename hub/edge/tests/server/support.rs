@@ -21,7 +21,7 @@ use futures::{
 use loop_atomjump::Answer;
 use loop_hub_edge::{
     Environment, HttpConfig, Mounts,
-    gateway::{CallError, Change, ClientCall, Gateway, Identified, Published, UploadError},
+    gateway::{CallError, Change, ClientCall, Downloaded, Gateway, Identified, Published, UploadError},
     serve,
 };
 use loop_net::io::{Acceptor, BoxedConnection, TcpAcceptor};
@@ -111,6 +111,9 @@ impl Scripted {
     }
 }
 
+/// A download with this body is streamed, and then fails.
+pub const BREAKS_OFF: &[u8] = b"the first part";
+
 impl Gateway for Scripted {
     fn write(&self, call: ClientCall, within: Duration) -> BoxFuture<'_, Result<Answer, CallError>> {
         self.answer(call, within, true)
@@ -146,8 +149,20 @@ impl Gateway for Scripted {
         })
     }
 
-    fn download(&self, call: ClientCall, within: Duration) -> BoxFuture<'_, Result<Answer, CallError>> {
-        self.answer(call, within, false)
+    fn download(&self, call: ClientCall, within: Duration) -> BoxFuture<'_, Result<Downloaded, CallError>> {
+        let answer = self.answer(call, within, false);
+        Box::pin(async move {
+            let answer = answer.await?;
+            if answer.body != BREAKS_OFF {
+                return Ok(Downloaded::Whole(answer));
+            }
+            let failure = async {
+                tokio::time::sleep(Duration::from_millis(100)).await;
+                Err(CallError::NoPeer)
+            };
+            let parts = stream::iter([Ok(Bytes::from(answer.body))]).chain(stream::once(failure)).boxed();
+            Ok(Downloaded::Streamed { content_type: answer.content_type, parts })
+        })
     }
 
     fn search(&self, call: ClientCall, within: Duration) -> BoxFuture<'_, Result<Answer, CallError>> {

@@ -1,6 +1,6 @@
 //! Gathers the facts about the group and its forums, from which `problems.rs` finds what is not well.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::collections::BTreeSet;
 
 use loop_hub_consensus::group::is_off;
 use loop_hub_fleet::placement::{balance::PeerLoad, takes_forums};
@@ -8,7 +8,9 @@ use loop_proto::{
     breakage::{self, Breakage},
     ids::PeerId,
 };
-use loop_raft_store::machine::{HubState, Peer, PeerState, bounds::LOG_BUDGETS_FOR_WORK};
+use loop_raft_store::machine::{
+    HubState, Peer, PeerState, bounds::LOG_BUDGETS_FOR_WORK, receipts::POSTS_PERCENT,
+};
 use openraft::async_runtime::watch::WatchReceiver;
 use tokio::time::Instant;
 
@@ -35,7 +37,7 @@ impl Health {
         // Archive-only peers serve nothing.
         let mut present = self.mesh.presence.everyone();
         self.log.read(|state| present.retain(|(peer, _)| !state.is_archive_only(*peer)));
-        let (peers, copies, log_ms, has_room, recognised_ms, takes_forums) = self.log.read(|state| {
+        let (peers, copies, log_ms, has_room, takes_forums) = self.log.read(|state| {
             let joined = state
                 .peers()
                 .filter(|peer| peer.state != PeerState::Removed && !state.is_archive_only(peer.id))
@@ -45,7 +47,7 @@ impl Health {
                 let held = state.holdings(*peer).replicas;
                 state.peer(*peer).is_some_and(|peer| takes_forums(peer, &PeerLoad::told(at), held))
             });
-            (joined as u64, copies, state.now().0, has_room(state), state.recognised_for_ms(), takes_forums)
+            (joined as u64, copies, state.now().0, has_room(state), takes_forums)
         });
         let mut clocks_off = self.mesh.group.clocks(log_ms);
         clocks_off.retain(|(_, ahead_ms)| is_off(*ahead_ms));
@@ -62,7 +64,10 @@ impl Health {
             led_ago: freshness.led_ago(),
             current: freshness.is_current(),
             has_room,
-            recognised: recognised_ms.map(Duration::from_millis),
+            lacks_receipts: self
+                .log
+                .read(|state| state.wait_for_receipt_ms(state.now(), 0, POSTS_PERCENT))
+                .is_some(),
             disks: self.disks(),
             peers_connected: present.len() as u64,
             takes_forums,

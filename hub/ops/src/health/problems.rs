@@ -38,8 +38,8 @@ pub struct Facts {
     pub current: bool,
     /// The log takes new requests.
     pub has_room: bool,
-    /// For how long an answered message is recognised when it is sent again, if that is less than it should be.
-    pub recognised: Option<Duration>,
+    /// Posts must wait, because receipts fill their quota.
+    pub lacks_receipts: bool,
     /// Disk space.
     pub disks: Disks,
     /// Peers that are connected, to whichever hub.
@@ -207,14 +207,14 @@ pub fn problems(facts: &Facts) -> Vec<v1::Problem> {
         of(|copies| &copies.overdue).map(|overdue| {
             about_forums(Kind::TooFewCopies, overdue, below_wanted(overdue, total, facts.grace))
         }),
-        recognised(facts.recognised).map(|text| Kind::QuotaLow.problem(text).about("receipts")),
+        facts.lacks_receipts.then(|| Kind::QuotaLow.problem(NO_RECEIPTS.to_owned()).about("receipts")),
         clocks_off(&facts.clocks_off).map(|text| Kind::ClockWrong.problem(text)),
     ];
     found.into_iter().flatten().collect()
 }
 
-/// For how long the chat page sends a message again that was not answered (`KNOWN_BY_NUMBER`).
-const SENT_AGAIN_FOR: Duration = Duration::from_secs(600);
+const NO_RECEIPTS: &str = "so much was written lately that new messages must wait, because the hubs could not recognise all retries \
+                           otherwise: raise the quotas with `hubctl bounds set receipts=… receipts-bytes=…`";
 
 pub const NO_ROOM: &str = "the log has no room for new messages, because peers have not taken what is in it: bring back those that \
                        are away or behind (`hubctl peers`), or remove those that will not come back (`hubctl peer remove`)";
@@ -421,17 +421,6 @@ fn hubs_away(facts: &Facts) -> Option<String> {
         facts.group().tolerance(),
         to_do.unwrap_or_default()
     ))
-}
-
-/// Memory is short for what is answered. That matters where a browser goes on sending for longer.
-fn recognised(lately: Option<Duration>) -> Option<String> {
-    lately.filter(|time| *time < SENT_AGAIN_FOR).map(|time| {
-        format!(
-            "so much is written that a message is recognised for {} only when a browser sends it again: one whose answer was lost \
-             may come twice; `hubctl bounds set receipts=… receipts-bytes=…` has more of them remembered",
-            spelt(time)
-        )
-    })
 }
 
 /// A wrong clock changes nothing while most are right.

@@ -190,26 +190,47 @@ export const readOfSite = (route, site) => request(`${API}${route}?${new URLSear
 export const readSavings = () => request(`assist/savings?${new URLSearchParams({ passcode: page.forum })}`, { headers: callerHeaders() });
 
 /**
+ * Continues in a new session, because hubs refuse writes in one that has ended. Another page of this browser may have begun one already.
+ * @param {string} ended
+ */
+export function replaceSession(ended) {
+  if (session() === ended) {
+    const stored = store.get(sessionName);
+    setSession(stored && stored !== ended ? stored : uniqueNumber() + uniqueNumber());
+  }
+}
+
+/**
  * Changes something through the API, in this forum. The request goes on when the page is left.
  * @param {string} method
  * @param {string} route
  * @param {object} [body]
  * @param {Record<string, string>} [headers] An empty one is left out.
+ * @param {string} [forum] It replaces the page's forum.
+ * @returns {Promise<Answer>}
  */
-export function write(method, route, body, headers) {
+export async function write(method, route, body, headers, forum = page.forum) {
   // Every reader asks a site for its status.
   if (route !== 'site') {
     if (refusal) {
-      return Promise.resolve(refusal);
+      return refusal;
     }
     keepVisitor();
   }
-  return request(apiUrl(route), {
+  const used = session();
+  const send = () => request(apiUrl(route, { forum }), {
     method,
     headers: Object.entries({ 'content-type': 'application/json', ...callerHeaders(), ...headers }).filter(([, value]) => value),
     body: body && JSON.stringify(body),
     keepalive: true,
   });
+  const answer = await send();
+  // A caller who names the session decides what follows its end.
+  if (answer.reason !== 'SESSION_ENDED' || headers?.['loop-session']) {
+    return answer;
+  }
+  replaceSession(used);
+  return send();
 }
 
 /**
@@ -271,6 +292,9 @@ export function refusalOf(answer) {
   }
   if (['READ_ONLY', 'FORUM_PASSWORD'].includes(answer.reason ?? '')) {
     return text('may-not-write');
+  }
+  if (answer.reason === 'SESSION_ENDED') {
+    return text('logged-out');
   }
   if (answer.status === 429) {
     return text('too-many-tries', answer.waitSeconds || 10);

@@ -4,7 +4,7 @@ import { canSolve, solve } from '../core/proof.js';
 import { isRetryable, isUnwritten, mayDouble, nextPause, requestOf, restore } from '../core/retry.js';
 import { Signal } from '../core/signal.js';
 import { account } from './account.js';
-import { isAfterUpgrade, read, refusalOf, session, write } from './api.js';
+import { isAfterUpgrade, read, refusalOf, replaceSession, session, write } from './api.js';
 import { connection } from './connection.js';
 import { feed, timeline } from './feed.js';
 import { ownFrame } from './inbox.js';
@@ -47,29 +47,35 @@ function setField(message, name, value) {
 /**
  * @param {Pending} message
  * @param {string} [proof]
+ * @param {string} [forum] It replaces the page's forum.
  * @returns {Promise<import('./api.js').Answer>}
  */
-async function attempt(message, proof = '') {
+async function attempt(message, proof = '', forum = undefined) {
   const request = requestOf(message);
-  return request ? write('POST', 'messages', request.body, { 'loop-session': request.session, 'loop-proof': proof })
+  return request ? write('POST', 'messages', request.body, { 'loop-session': request.session, 'loop-proof': proof }, forum)
     : { status: 400, value: null, sentence: text('no-recipient'), waitSeconds: 0 };
 }
 
 /**
  * A site that is being flooded asks new visitors for a proof of work. Without one, it keeps their messages for approval.
  * @param {Pending} message
+ * @param {string} [forum] It replaces the page's forum.
  * @returns {Promise<import('./api.js').Answer>}
  */
-async function postWithProof(message) {
-  const first = await attempt(message, canSolve() ? 'ask' : '');
+async function postWithProof(message, forum) {
+  const first = await attempt(message, canSolve() ? 'ask' : '', forum);
   if (first.status === 404 && requestOf(message)?.body.reply_to) {
     // The original was deleted meanwhile.
     setField(message, 'reply_to', '');
-    return postWithProof(message);
+    return postWithProof(message, forum);
   }
-  const second = first.challenge ? await attempt(message, await solve(first.challenge)) : first;
+  if (first.reason === 'NOT_OF_TEAM' && !forum && !ownFrame && site.status.site) {
+    // A link has led to another visitor's conversation, in whose place the page shows this visitor's own.
+    return postWithProof(message, `${site.status.site}/chat`);
+  }
+  const second = first.challenge ? await attempt(message, await solve(first.challenge), forum) : first;
   // The device was too slow for the challenge.
-  return second.challenge ? attempt(message) : second;
+  return second.challenge ? attempt(message, '', forum) : second;
 }
 
 /**
@@ -94,19 +100,32 @@ async function confirm(message, id) {
 }
 
 /**
- * Tells the author that an accepted message lacks the effect that they expect.
+ * Continues after the session of a message has ended. Resolves with whether the message may be sent again in the new session.
  * @param {Pending} message
- * @param {string | undefined} code The code of the hub's warning.
  */
-async function warn(message, code) {
-  if (code === 'NO_VISITOR') {
-    outbox.warned.emit(text(message.isPrivate ? 'no-recipient' : 'desk-staff'));
+async function leaveSession(message) {
+  const ended = requestOf(message)?.session ?? '';
+  const wasLoggedIn = account.standing?.email || site.status.signed_in || ownFrame;
+  replaceSession(ended);
+  if (!wasLoggedIn) {
+    return session() !== ended;
   }
-  // Hubs also warn somebody who has logged out on purpose, and knows it.
-  if (code === 'SESSION_ENDED' && (account.standing?.email || site.status.signed_in)) {
-    outbox.warned.emit(text('logged-out'));
-    await account.refresh();
+  // What they wrote under their account must not appear as a guest's.
+  outbox.warned.emit(text('logged-out'));
+  await account.refresh();
+  return false;
+}
+
+/**
+ * Returns the sentence that says why a message was refused.
+ * @param {Pending} message
+ * @param {import('./api.js').Answer} answer
+ */
+function explain(message, answer) {
+  if (message.isPrivate && ['NO_VISITOR', 'NOT_FOUND'].includes(answer.reason ?? '')) {
+    return text('no-recipient');
   }
+  return answer.reason === 'NO_VISITOR' ? text('desk-staff') : refusalOf(answer);
 }
 
 /**
@@ -125,6 +144,7 @@ function noteAttempt(message) {
 /**
  * Resolves with whether the next message may go.
  * @param {Pending} message
+ * @returns {Promise<boolean>}
  */
 async function send(message) {
   const [triedBefore, isDoubtful] = [message.triedAt, mayDouble(message, Date.now())];
@@ -149,8 +169,11 @@ async function send(message) {
     typing.withdraw(Number(message.sid));
   }
   if (answer.value?.held || answer.value?.id) {
-    await Promise.all([confirm(message, answer.value.id ?? 0), warn(message, answer.value.warning?.code)]);
+    await confirm(message, answer.value.id ?? 0);
     return true;
+  }
+  if (answer.reason === 'SESSION_ENDED' && await leaveSession(message)) {
+    return send(Object.assign(message, { triedAt: 0, sid: '' }));
   }
   if (answer.status === 403) {
     await site.refresh();
@@ -171,7 +194,7 @@ async function send(message) {
     connection.failed.emit();
     return false;
   }
-  message.refusal = refusalOf(answer);
+  message.refusal = explain(message, answer);
   save(message);
   return true;
 }

@@ -23,9 +23,12 @@ const SLOW_SECONDS = [5, 15, 30, 60, 300];
 
 const dialog = dialogById('moderation');
 const [said, choices, pinned] = ['moderation-said', 'moderation-choices', 'pinned'].map(byId);
-const [withAddress, reason] = ['ban-address', 'report-reason'].map(inputById);
+const [withAddress, withAliases, reason] = ['ban-address', 'delete-aliases', 'report-reason'].map(inputById);
 const slowMode = inputById('slow-mode');
 const length = Object.assign(document.createElement('select'), { id: 'ban-length' });
+
+/** @type {number[]} These users may be the same person as the author whom the dialog is about. */
+let aliases = [];
 
 /** Messages have been deleted from the dialog. */
 export const deleted = new Signal();
@@ -85,13 +88,14 @@ function staffChoices(message) {
   const user = { user_id: message.author.user };
   const ban = (/** @type {object} */ more) => () => ({ ban: { ...user, seconds: Number(length.value), address: withAddress.checked, ...more } });
   const unban = () => [choice('unban', () => ({ unban: user }))];
+  const chosenAliases = () => (withAliases.checked ? { also_user_ids: aliases } : {});
   // User 0 stands for all robots, so the buttons must say that.
   const robots = [choice('ban-robots', ban({ address: false }), unban), choice('delete-robots', () => ({ delete_messages: user }))];
   const about = !user.user_id ? robots : site.roleOf(user.user_id) ? [] : [
-    choice('ban-and-delete', ban({ delete_messages: true }), unban),
+    choice('ban-and-delete', () => ban({ delete_messages: true, ...chosenAliases() })(), unban),
     choice('ban', ban({}), unban),
     choice('mute', ban({ mute: true }), unban),
-    choice('delete-all', () => ({ delete_messages: user })),
+    choice('delete-all', () => ({ delete_messages: { ...user, ...chosenAliases() } })),
   ];
   const isPinned = site.status.pinned_message_id === message.id;
   const pin = choice(isPinned ? 'unpin' : 'pin', () => ({ pin: { message_id: isPinned ? 0 : message.id } }));
@@ -119,14 +123,19 @@ function visitorChoices(message) {
 }
 
 /**
- * Says whom else a ban or a deletion would cover.
+ * Says whom else a ban would cover, and offers to delete the messages of the user's aliases too.
  * @param {number} user
  */
 async function showCovered(user) {
   const info = user ? (await site.ask({ show_user: { user_id: user } })).reply?.user : null;
+  aliases = info?.alias_ids ?? [];
+  withAliases.checked = false;
+  byId('aliases-choice').hidden = !aliases.length;
+  byId('aliases').textContent = aliases.length ? text('covers-aliases', `${aliases.length} (${info.alias_names.join(', ')}).`) : '';
+
+  const others = info ? info.neighbours + info.aliases : 0;
   const sentences = [
-    info?.aliases && text('covers-aliases', `${info.aliases} (${info.alias_names.join(', ')}).`),
-    info?.neighbours && `${text('address-neighbours', info.neighbours)}.`,
+    others && `${text('address-neighbours', others)}.`,
     info?.is_address_shared && text('address-shared'),
   ].filter(Boolean);
   Object.assign(byId('ban-covers'), { hidden: !sentences.length, textContent: sentences.join(' ') });

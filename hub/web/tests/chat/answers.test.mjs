@@ -43,10 +43,10 @@ test('answers keep their order, and none is sent twice or in the name of somebod
   assert.ok(outbox.isEmpty());
 });
 
-test('an answer that gets a warning stays in view, and is not sent again', async () => {
+test('an answer that nobody would read stays in view, and is not sent again', async () => {
   write(8, 'NO_VISITOR');
   write(9, 'SESSION_ENDED');
-  hub.answer = ({ forum }) => ({ value: { user: 5, id: 1, warning: { code: forum } } });
+  hub.answer = ({ forum }) => (forum ? problem(forum === 'NO_VISITOR' ? 409 : 401, forum) : { value: { user: 5 } });
   outbox.wake();
   assert.deepEqual(await sentWithin(60_000), [8, 9]);
   assert.deepEqual(outbox.overdue().map(({ refusal }) => refusal), ['This person cannot be written to privately.', 'You are logged out.']);

@@ -77,19 +77,31 @@ test('a reply whose original was deleted is sent as a message, and a hub without
   assert.deepEqual([hub.requests.map(({ reply_to: id }) => id), stored()], [[9, 9, 0], []]);
 });
 
-test('a warning is shown, unless its author has logged out on purpose', async () => {
+test('after its session has ended, a guest\'s message goes in a new one, and an account\'s does not', async () => {
   const shown = [];
   outbox.warned.on((sentence) => shown.push(sentence));
-  for (const [code, standing, expected] of [
-    ['SESSION_ENDED', { email: 'ann@example.org' }, ['You are logged out.']],
-    ['SESSION_ENDED', { email: '' }, []],
-    ['NO_VISITOR', null, ['This person cannot be written to privately.']],
-  ]) {
-    account.standing = standing;
-    answers({ value: { id: 42, warning: { code } } });
-    outbox.add({ ...message('133'), isPrivate: true });
+  for (const [email, attempts, expected] of [['', 2, []], ['ann@example.org', 1, ['You are logged out.']]]) {
+    const ended = session();
+    account.standing = { email };
+    answers(problem(401, 'SESSION_ENDED'), { value: { id: 42 } });
+    outbox.add(message('133'));
     await advance(9000);
-    assert.deepEqual([shown.splice(0), stored()], [expected, []]);
+    const sessions = hub.requests.filter((one) => one.idempotency_key).map((one) => one['loop-session']);
+    assert.notEqual(session(), ended);
+    assert.deepEqual([sessions, shown.splice(0)], [[ended, session()].slice(0, attempts), expected]);
+    assert.deepEqual(outbox.unsent().map(({ refusal }) => refusal), expected);
+    outbox.unsent().forEach(outbox.discard);
+  }
+  account.standing = null;
+});
+
+test('a message that nobody would read stays in view, with the reason', async () => {
+  for (const answer of [problem(409, 'NO_VISITOR'), problem(404, 'NOT_FOUND')]) {
+    answers(answer);
+    outbox.add({ ...message('134'), isPrivate: true });
+    await advance(9000);
+    assert.deepEqual(outbox.unsent().map(({ refusal }) => refusal), ['This person cannot be written to privately.']);
+    outbox.unsent().forEach(outbox.discard);
   }
 });
 

@@ -23,15 +23,18 @@ pub const XLSX: &str = "application/vnd.openxmlformats-officedocument.spreadshee
 /// The names of a message's cells.
 pub const COLUMNS: [&str; 5] = ["id", "text", "timestamp", "private", "sentiment"];
 
-/// Most messages of one download.
+/// Most messages of one batch. JSON has one batch, and a file has as many as it needs.
 const MESSAGES_MAX: usize = 2000;
-/// Most text of one download, bytes: what 2,000 of AtomJump's longest messages may have.
+/// Most text of one batch, bytes: what 2,000 of AtomJump's longest messages may have.
 const TEXT_BYTES_MAX: usize = 8 << 20;
 /// AtomJump's first line: the columns' names, all of them empty and with other separators than the rest. Whoever reads its files
 /// skips it.
-const CSV_HEADER: &[u8] = b",,,,\n";
+pub const CSV_HEADER: &[u8] = b",,,,\n";
 /// How far back an average goes if nothing is said, seconds.
 const DURATION_S: u64 = 900;
+
+/// The cells of one message, in the order of [`COLUMNS`].
+pub type Cells = [String; 5];
 
 /// What a download is written as.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -73,7 +76,7 @@ pub fn refusal(session: Session<'_>, forum: Option<&v1::ForumStored>) -> Option<
     })
 }
 
-/// A download under way: for whom it is, and what it has so far.
+/// One batch of a download: for whom it is, and what it has so far.
 pub struct Download<'a> {
     request: &'a Request,
     /// `None`: whoever asks may not read this forum.
@@ -111,6 +114,17 @@ impl<'a> Download<'a> {
         }
     }
 
+    /// Returns the same download, but for the messages above an id.
+    #[must_use]
+    pub fn above(self, after: u32) -> Self {
+        Self { after, ..self }
+    }
+
+    /// Returns the id above which the next batch begins, or `None` if this one has all the rest.
+    pub fn next_batch(&self) -> Option<u32> {
+        self.messages.last().filter(|_| self.is_full).map(|message| message.id)
+    }
+
     /// Whether no further message would change it.
     pub fn is_over(&self) -> bool {
         self.is_full || self.viewer.is_none()
@@ -144,23 +158,6 @@ impl<'a> Download<'a> {
         });
     }
 
-    /// The answer as CSV.
-    pub fn csv(self) -> Answer {
-        let mut out = CSV_HEADER.to_vec();
-        for message in &self.messages {
-            let [id, text, rest @ ..] = message.cells();
-            out.extend_from_slice(id.as_bytes());
-            out.push(b';');
-            push_quoted(&mut out, &text);
-            for cell in rest {
-                out.push(b';');
-                out.extend_from_slice(cell.as_bytes());
-            }
-            out.push(b'\n');
-        }
-        Answer { status: 200, content_type: CSV, body: out, ..Answer::default() }
-    }
-
     /// The answer as JSON. `more` says that further messages follow the last one.
     pub fn json(self) -> Answer {
         let mut out = Vec::with_capacity(64 + 2 * self.text_bytes + 96 * self.messages.len());
@@ -178,7 +175,7 @@ impl<'a> Download<'a> {
     }
 
     /// The cells of each message, in the order of [`COLUMNS`].
-    pub fn cells(&self) -> impl Iterator<Item = [String; 5]> {
+    pub fn cells(&self) -> impl Iterator<Item = Cells> {
         self.messages.iter().map(Taken::cells)
     }
 }
@@ -188,7 +185,7 @@ impl Taken {
         dates::sql(self.shouted_at_s).replace(' ', "T") + "Z"
     }
 
-    fn cells(&self) -> [String; 5] {
+    fn cells(&self) -> Cells {
         let private = if self.is_private { "1" } else { "" };
         let (id, text, sentiment) = (self.id.to_string(), self.text.clone(), self.sentiment.clone());
         [id, text, self.timestamp(), private.to_owned(), sentiment]
@@ -251,6 +248,22 @@ pub fn average<V: ReadView>(
 /// Whether a message is old enough for a feed. Without a delay all are, also those that another server's clock has dated ahead.
 fn is_due(message: &v1::MessageStored, now_s: u64, delay_s: u64) -> bool {
     delay_s == 0 || now_s.saturating_sub(message.shouted_at_s) > delay_s
+}
+
+/// Returns the lines of CSV for these messages, without the header.
+pub fn csv_lines(messages: impl IntoIterator<Item = Cells>) -> Vec<u8> {
+    let mut out = Vec::new();
+    for [id, text, rest @ ..] in messages {
+        out.extend_from_slice(id.as_bytes());
+        out.push(b';');
+        push_quoted(&mut out, &text);
+        for cell in rest {
+            out.push(b';');
+            out.extend_from_slice(cell.as_bytes());
+        }
+        out.push(b'\n');
+    }
+    out
 }
 
 /// What somebody wrote, as one value: quoted as RFC 4180 has it, and never a formula, as which a spreadsheet takes whatever begins
@@ -418,7 +431,7 @@ mod tests {
         let (forum, call) = (Forum::of((1..=3).map(long)), Forum::call(""));
         let mut download = Download::begin(&call, Session::default(), &Whole(&forum.window()), 0);
         forum.fill(&mut download);
-        assert_eq!((download.messages.len(), download.is_over()), (2, true));
+        assert_eq!((download.messages.len(), download.is_over(), download.next_batch()), (2, true, Some(2)));
     }
 
     #[test]
@@ -429,7 +442,7 @@ mod tests {
         assert!(matches!(Format::of(&call), Ok(Format::Csv)));
         let mut download = Download::begin(&call, Session::default(), &Whole(&forum.window()), 0);
         forum.fill(&mut download);
-        let csv = String::from_utf8(download.csv().body).unwrap();
+        let csv = String::from_utf8(csv_lines(download.cells())).unwrap();
         let date = "2026-11-21T03:49:13Z";
         let lines = [
             format!("1;\"Ann: \"\"a\"\";\r\nb\";{date};;-0.3"),
@@ -437,7 +450,7 @@ mod tests {
             format!("3;\"'@x: y\";{date};;0"),
             format!("4;\"a=b: z\";{date};;0"),
         ];
-        assert_eq!(csv, format!(",,,,\n{}\n", lines.join("\n")));
+        assert_eq!(csv, format!("{}\n", lines.join("\n")));
     }
 
     #[test]

@@ -22,7 +22,13 @@ impl People {
     pub fn learn<'a>(&mut self, rows: impl IntoIterator<Item = &'a v1::MessageStored>) {
         for message in rows.into_iter().map(Message::from_row) {
             if message.state == State::Published && !message.is_private() {
-                self.add(handle(message.author.shown, message.author.id), || message.author.to_wire());
+                let author = message.author;
+                // The handle has the mark that the API shows.
+                let handle = match author.id.filter(|_| author.mark() == "()") {
+                    Some(user) => handle(&format!("{} ({user})", author.name), author.id),
+                    None => handle(author.shown, author.id),
+                };
+                self.add(handle, || author.to_wire());
             }
         }
     }

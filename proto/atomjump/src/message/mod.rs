@@ -36,7 +36,12 @@ impl<'a> Author<'a> {
 
     /// As the API has it, without a role.
     pub fn to_wire(&self) -> v1::MessageAuthor {
-        let mark = Some(self.mark()).filter(|mark| !mark.is_empty()).map(str::to_owned);
+        let mark = match (self.mark(), self.id) {
+            ("", _) => None,
+            // Rows have the same mark for all namesakes from the tenth on.
+            ("()", Some(user)) => Some(format!("({user})")),
+            (mark, _) => Some(mark.to_owned()),
+        };
         v1::MessageAuthor {
             id: self.id.unwrap_or(0),
             name: self.name.to_owned(),
@@ -57,7 +62,7 @@ pub enum Audience {
     Subscribers,
     /// One user.
     User(u32),
-    /// Whoever has the address that AtomJump derives from a session.
+    /// The row names only an address, which many sessions share. Nobody but its author sees it.
     Address,
 }
 

@@ -35,7 +35,7 @@ pub enum Recipient {
     Staff,
     /// One user.
     User(u32),
-    /// Whoever has the address that AtomJump derives from a session. Only its own pages write to one.
+    /// The form names only an address that AtomJump derives from a session. Many sessions share one, so hubs refuse this.
     Address,
 }
 
@@ -123,14 +123,10 @@ impl Post {
         let field = |name| params.text(name).unwrap_or_default();
         let to = field("whisper_to");
         let site = field("whisper_site");
-        let user = to
-            .split(',')
-            .next()
-            .and_then(|first| message_id(Some(first.split_once(':')?.1.trim().as_bytes())));
-        let recipient = match user {
+        let recipient = match user_in(&to) {
             _ if to.trim().is_empty() => Recipient::Everybody,
             _ if site.trim() == to.trim() => Recipient::Staff,
-            Some(user) => Recipient::User(user.get()),
+            Some(user) => Recipient::User(user),
             None => Recipient::Address,
         };
         Self {
@@ -227,6 +223,12 @@ impl Post {
             _ => Ok(()),
         }
     }
+}
+
+/// Returns the user whom a form's `whisper_to` names first. Its entries have the form `ADDRESS:USER_ID`.
+pub fn user_in(whisper_to: &str) -> Option<u32> {
+    let (_, user) = whisper_to.split(',').next()?.split_once(':')?;
+    message_id(Some(user.trim().as_bytes())).map(MessageId::get)
 }
 
 /// Whether a row was written on behalf of a site's team or to it, so that its conversation can be derived again.

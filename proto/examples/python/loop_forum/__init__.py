@@ -68,7 +68,7 @@ class Forum:
     def post(self, text: str, author: str = "", request_id: str = "", whisper_to: int = 0, reply_to: int = 0) -> int:
         """
         Says something, and gives the message's number. It is tried until a hub has it, and written once: what this session sends again
-        with the same `request_id` and text within 15 minutes is the same message.
+        with the same `request_id` within 15 minutes is the same message. Another message with that `request_id` is refused.
         """
         request_id = request_id or uuid.uuid4().hex
         asked = pb.PostRequest(forum=self.name, text=text, request_id=request_id, author=author, whisper_to=whisper_to)
@@ -83,8 +83,12 @@ class Forum:
         self._ask("React", pb.ReactRequest(forum=self.name, id=message_id, emoji=emoji, remove=remove))
 
     def hide(self, message_id: int) -> None:
-        """Deletes a message of one's own."""
-        self._ask("Hide", pb.HideRequest(forum=self.name, id=message_id))
+        """Deletes a message of one's own. One that is gone already is no error."""
+        try:
+            self._ask("Hide", pb.HideRequest(forum=self.name, id=message_id))
+        except grpc.RpcError as error:
+            if error.code() != grpc.StatusCode.NOT_FOUND:
+                raise
 
     def newest(self, limit: int = 25, before_id: int = 0) -> list[pb.ForumMessage]:
         """The newest messages, or those before one of them, newest first."""

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use loop_atomjump::{NameHolders, RANK_MAX};
+use loop_atomjump::{NameHolders, RANK_MAX, hash_of_posted_name};
 use loop_proto::{
     breakage::{self, Breakage, Bug},
     ids::{MessageId, RequestId},
@@ -20,9 +20,9 @@ use super::{
         evolve::Change,
         judge::is_about,
         level,
-        private_posts::without_content,
+        private_posts::{form_of_post, without_content},
         recent_changes::RowChange,
-        record::{FactsBody, Record, RecordBody},
+        record::{FactsBody, Record, RecordBody, TaskBody},
         sessions::{self, Session},
         state::HubState,
     },
@@ -47,6 +47,7 @@ pub(super) fn draft_task(state: &HubState, request: RequestId, command: DraftTas
     let taken =
         if is_private { state.takes_private_draft(task.forum) } else { state.takes_draft(task.forum) };
     let later = taken.ok().and_then(|()| check_premises(state, &task, &premises));
+    let later = later.filter(|_| !passes_namesake(state, &task, &premises));
     let completed = later.and_then(|later| match fact {
         Some(fact) => Some(vec![complete(state, &task, fact, texts, later)?]),
         None => Some(Vec::new()),
@@ -106,6 +107,30 @@ fn voids_open_tasks(state: &HubState, task: &NewTask<'_>, is_private: bool) -> b
     let mut open = forum.open_tasks.iter().filter_map(|id| state.open_task(*id));
     let message = task.open_message.or(task.message_id).filter(|_| is_private);
     state.is_deserted(forum) || message.is_some_and(|message| open.any(|record| is_about(record, message)))
+}
+
+/// Returns whether a draft takes a name that an open task may take too. The peer that executes that task would give the same mark.
+///
+/// The open tasks of a deserted forum do not count, because they are executed after the draft.
+fn passes_namesake(state: &HubState, task: &NewTask<'_>, premises: &v1::Premises) -> bool {
+    let forum = task.forum;
+    if state.level < level::SAFE_DEFAULTS
+        || premises.name == 0
+        || forum.open_tasks.is_empty()
+        || state.is_deserted(forum)
+    {
+        return false;
+    }
+    let has_mark = |user: u32| premises.name_holders.iter().any(|holder| holder.author_id == user);
+    let me = task.session.as_ref().map_or(0, |(_, session)| session.user_id);
+    let may_take_name = |open: &TaskBody| {
+        let (user, kept) = open.session.as_ref().map_or((0, ""), |session| (session.user_id, &session.name));
+        user != me
+            && !has_mark(user)
+            && form_of_post(&open.request)
+                .is_some_and(|form| hash_of_posted_name(&form, kept).is_none_or(|name| name == premises.name))
+    };
+    !has_mark(me) && forum.open_tasks.iter().filter_map(|id| state.open_task(*id)?.task()).any(may_take_name)
 }
 
 /// `None` if a premise has failed; else by how many ranks the author has moved back among the holders of the name.

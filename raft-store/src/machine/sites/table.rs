@@ -235,6 +235,11 @@ impl Sites {
         Some(&identity.sub)
     }
 
+    /// Returns whether a user was a bot of this site, whose token has been revoked.
+    pub fn is_revoked_bot(&self, site: Scope, user: u32) -> bool {
+        self.sub(site, user) == Some(loop_proto::bots::REVOKED_SUB)
+    }
+
     /// The forums that a user has taken over, each with its site and its guest. Without a site, a forum is its own scope.
     pub fn inherited(&self, heir: u32) -> impl Iterator<Item = (Scope, ForumKey, u32)> {
         let [first, last] = [0, u8::MAX].map(|byte| (heir, Scope([byte; 16]), ForumKey([byte; 16])));

@@ -109,12 +109,19 @@ impl World {
     }
 
     async fn ask(&mut self, at: usize, question: String) -> Result<String> {
-        let (browser, user) = (self.browsers[at].0.clone(), self.user(self.browsers[at].1));
+        let (mut browser, user) = (self.browsers[at].0.clone(), self.user(self.browsers[at].1));
         let covers = |ban: &User, user: User| {
             ban.id == user.id || ban.identity.is_some() && ban.identity == user.identity
         };
         let is_banned = user.is_some_and(|user| self.bans.iter().any(|ban| covers(ban, user)));
-        let posted = browser.api("POST messages", json!({"forum": self.forum(), "text": question})).await?;
+        let post = json!({"forum": self.forum(), "text": question});
+        let mut posted = browser.api("POST messages", &post).await?;
+        if user.is_none() && posted.json()["code"] == "SESSION_ENDED" {
+            // The chat page continues in a new session too.
+            browser.session = text(&browser.call("POST sessions", "").await?["session"]).to_owned();
+            self.browsers[at].0 = browser.clone();
+            posted = browser.api("POST messages", &post).await?;
+        }
         ensure!(posted.status == if is_banned { 403 } else { 201 }, "{user:?}: {posted:?}");
         if is_banned {
             return Ok(format!("browser {at} is refused"));

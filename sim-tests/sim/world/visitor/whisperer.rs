@@ -156,8 +156,7 @@ impl Whisperer {
         post["name"] = json!(NAMES[name]);
         post["idempotency_key"] = json!(key);
         let private = post.to_string();
-        let public =
-            json!({"forum": self.forum, "text": key, "name": NAMES[1 - name], "idempotency_key": key});
+        let public = json!({"forum": self.forum, "text": key, "name": NAMES[1 - name], "idempotency_key": format!("{key}p")});
         let public = public.to_string();
 
         let (sent, _) = futures::join!(

@@ -65,12 +65,11 @@ fn a_wrong_clock_is_told_and_keeps_no_hub_from_serving() {
 }
 
 #[test]
-fn messages_that_may_come_twice_are_told_when_browsers_send_them_for_longer() {
-    let of = |seconds| Facts { recognised: Some(Duration::from_secs(seconds)), ..well() };
-    assert!(report(&of(600)).problems.is_empty());
-    let text = only(&of(90));
-    assert!(text.contains("for 90 s only") && text.contains("hubctl bounds set receipts="), "{text}");
-    assert!(report(&of(90)).ready);
+fn writers_who_wait_for_receipts_are_reported() {
+    let facts = Facts { lacks_receipts: true, ..well() };
+    let text = only(&facts);
+    assert!(text.contains("must wait") && text.contains("hubctl bounds set receipts="), "{text}");
+    assert!(report(&facts).ready);
 }
 
 #[test]
@@ -230,7 +229,7 @@ fn it_is_told_which_problems_harm_nobody_now_and_these_come_last() {
     let hub_away = Facts { voters: vec![(1, true), (2, true), (3, false)], ..lacking(1) };
     assert_eq!(urgent(&hub_away), 1);
     assert!(report(&hub_away).problems[0].contains("does not reach h3"));
-    let slight = Facts { clocks_off: vec![(2, -7_000)], recognised: Some(Duration::ZERO), ..well() };
+    let slight = Facts { clocks_off: vec![(2, -7_000)], lacks_receipts: true, ..well() };
     assert_eq!((urgent(&slight), report(&slight).not_urgent), (0, 2));
 }
 
