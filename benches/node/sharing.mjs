@@ -4,7 +4,7 @@
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import { launch } from '../../sim-tests/e2e/browser/chromium.mjs';
-import { reader, until, withShop } from '../../sim-tests/e2e/browser/shop.mjs';
+import { sharer, until, withShop } from '../../sim-tests/e2e/browser/shop.mjs';
 
 const READERS = 20;
 const PICTURES = 10;
@@ -31,7 +31,7 @@ async function measure(url, entrance) {
   try {
     sent = 0;
     for (let at = 0; at < READERS; at += 1) {
-      const someone = await reader(browser);
+      const someone = await sharer(browser);
       if (entrance && at > 0) {
         await someone.page.goto(entrance);
         await until('another reader is reached', () => someone.page.evaluate("localStorage.getItem('loop-assist/reached')"));
@@ -60,7 +60,7 @@ const UNREACHABLE = `{
 async function delay(url) {
   const browser = await launch(['--allow-loopback-in-peer-connection']);
   const come = async () => {
-    const someone = await reader(browser);
+    const someone = await sharer(browser);
     await someone.page.addInitScript(UNREACHABLE);
     await someone.sees(url);
     return someone;

@@ -3,7 +3,7 @@
 //   <script src="https://hub.example/assist/embed.js" data-forum="SITE/chat" async></script>
 //   <img data-assist-src="https://hub.example/tea.jpg" alt="…">
 //
-// It tells the reader, who can refuse, and loads these pictures. Styles are set as properties, which every Content-Security-Policy allows.
+// It loads these pictures, and shares them once the reader has agreed. Styles are set as properties, which every Content-Security-Policy allows.
 
 import { prefersPrivacy } from './privacy.js';
 import { Sharing } from './site.js';
@@ -73,9 +73,9 @@ function choose(value) {
 
 /** @param {string | null} choice `null`: the reader has not answered. */
 function follow(choice) {
-  box.checked = choice ? choice === 'yes' : !prefersPrivacy();
-  if (box.checked && !choice) {
-    // Not to the body, which may not exist yet: the notice is there before the first connection.
+  box.checked = choice === 'yes';
+  if (!choice && !prefersPrivacy()) {
+    // The body may not exist yet.
     document.documentElement.append(notice);
   } else {
     notice.remove();
@@ -84,7 +84,7 @@ function follow(choice) {
     sharing.stop();
     return;
   }
-  sharing.start({ keeps: choice === 'yes' });
+  sharing.start({ keeps: true });
   // From the browser's cache, which has them once they are shown.
   pictures().filter((image) => image.src.startsWith('http')).forEach((image) => image.decode().then(() => sharing.offer(image.src), () => {}));
 }
@@ -128,9 +128,10 @@ if (!forum) {
   console.error('loop-assist: its script needs data-forum="SITE/chat". Pictures come from the hub.');
 } else if (consent !== undefined) {
   // The site asks by itself, and may learn the answer later.
-  const followSite = () => line.dataset.consent && follow(line.dataset.consent);
-  new MutationObserver(followSite).observe(line, { attributeFilter: ['data-consent'] });
-  followSite();
+  new MutationObserver(() => follow(line.dataset.consent || 'no')).observe(line, { attributeFilter: ['data-consent'] });
+  if (consent) {
+    follow(consent);
+  }
 } else if (window.isSecureContext && window.RTCPeerConnection) {
   follow(storedChoice());
   if (document.readyState === 'loading') {

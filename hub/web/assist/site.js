@@ -51,7 +51,8 @@ export class Sharing {
   }
 
   /**
-   * Other readers learn this one's address from now on. Without WebRTC or HTTPS, all goes on coming from the hub.
+   * Call it only for a reader who has agreed, because other readers learn their address from now on.
+   * Without WebRTC or HTTPS, all goes on coming from the hub.
    * @param {{ keeps?: boolean }} [options] `keeps`: the reader has agreed that pictures stay in the browser for later visits.
    */
   start({ keeps = false } = {}) {

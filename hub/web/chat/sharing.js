@@ -1,7 +1,7 @@
 // Loads pictures, films and pages of a search from other readers of the forum, where that is sooner than from the hub.
 //
 // Only hubs that introduce browsers link it into the page. In forums that do not want it, and browsers that cannot, all comes from the hub.
-// So it does for a reader who refuses.
+// So it does for a reader who has not agreed.
 
 import { eraseDisk, hasDisk } from '../assist/disk.js';
 import { hashOf, randomName } from '../assist/hash.js';
@@ -9,7 +9,7 @@ import { PATIENCE_MS, pause } from '../assist/patience.js';
 import { apiUrl, get, received, session } from './state/api.js';
 import { consent } from './state/consent.js';
 import { page, withoutFolder } from './state/page.js';
-import { isStored, store } from './state/storage.js';
+import { store } from './state/storage.js';
 import { byId, h } from './view/dom.js';
 import { media, playerClass, playerIn } from './view/media.js';
 
@@ -53,8 +53,7 @@ async function connect() {
   // Pages of one browser are one device. In another forum it is another, so that nobody is followed from one to the next.
   const secret = store.get('device') || randomName();
   store.set('device', secret);
-  const usesDisk = () => isStored() || consent.answer() === true;
-  return new Client(address, await hashOf(new TextEncoder().encode(`${secret} ${page.forum}`)), { usesDisk, limits: { patience: () => patience } });
+  return new Client(address, await hashOf(new TextEncoder().encode(`${secret} ${page.forum}`)), { limits: { patience: () => patience } });
 }
 
 /** Only once there is something to load: a forum may have no picture. */
@@ -63,17 +62,23 @@ function started() {
   return consent.isGiven() ? (client ??= connect().catch(() => null)) : Promise.resolve(null);
 }
 
+function eraseStored() {
+  store.set('device', null);
+  eraseDisk();
+}
+
 /** A reader who joins offers the pictures that they have already. One who refuses leaves the others, and keeps nothing. */
 function followConsent() {
   if (!consent.isGiven()) {
     client?.then((sharing) => sharing?.erase());
     [client, films] = [undefined, undefined];
-    store.set('device', null);
-    eraseDisk();
+    eraseStored();
     return;
   }
   for (const image of /** @type {NodeListOf<HTMLImageElement>} */ (document.querySelectorAll('.picture img[src^=http]'))) {
     offer(image);
+    // A lazy picture may load much later.
+    image.addEventListener('load', () => image.src.startsWith('http') && offer(image), { once: true });
   }
 }
 
@@ -238,6 +243,7 @@ function install() {
   media.expectSearch = async (query, known) => (await started())?.expect(pageOf(query, known));
   media.player = (url) => {
     if (!consent.isGiven()) {
+      consent.wanted.emit();
       return fromHub.player(url);
     }
     const frame = h('iframe', { className: playerClass(url), title: url.pathname.split('/').pop(), allowFullscreen: true, loading: 'lazy' });
@@ -251,7 +257,7 @@ function install() {
 if (consent.isGiven()) {
   sweep().catch(() => {});
 } else {
-  eraseDisk();
+  eraseStored();
 }
 
 // Without an encrypted page, browsers compute no hashes.

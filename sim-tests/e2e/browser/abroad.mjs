@@ -8,7 +8,7 @@ import { build as esbuild } from 'esbuild';
 import { build as vite } from 'vite';
 import { launch } from './chromium.mjs';
 import { bePatient } from './patient.mjs';
-import { isServedByReaders, kept, reader, until, withShop } from './shop.mjs';
+import { hasAgreed, isServedByReaders, kept, reader, until, withShop } from './shop.mjs';
 
 const [programs, ...ports] = process.argv.slice(2);
 
@@ -24,12 +24,38 @@ async function bundles({ hub, forum, folder }) {
   return { vite: output[0].code, esbuild: outputFiles[0].text };
 }
 
+/** Checks that a page or frame has told nobody of its reader, and has stored nothing for sharing. */
+async function hasNotShared({ seen }, place) {
+  const traces = await place.evaluate(async () => [
+    window.connections, (await indexedDB.databases()).length, Object.keys(localStorage).filter((key) => /assist|device|shares/.test(key)),
+  ]);
+  assert.deepEqual([seen.sockets, ...traces], [0, 0, 0, []]);
+}
+
 async function onTheShopsPages(shop, come) {
+  const agreeing = async () => {
+    const someone = await come();
+    await hasAgreed(someone.page);
+    someone.page.on('dialog', (question) => question.accept());
+    return someone;
+  };
   const [ann, home] = [await come(), shop.serve('/', shop.markup())];
   await ann.sees(home);
   await ann.page.locator('#loop-assist-notice').waitFor();
-  assert.ok(await isServedByReaders(come, home));
-  assert.deepEqual([await kept(ann.page), await ann.page.evaluate(() => localStorage.length)], [0, 0], 'who only reads stores nothing');
+  assert.equal(await isServedByReaders(agreeing, home, 1), false);
+  await hasNotShared(ann, ann.page);
+
+  // A website that asks by itself can also take the answer back.
+  const cleo = await come();
+  const answers = (value) => cleo.page.locator('script').evaluate((line, consent) => { line.dataset.consent = consent; }, value);
+  await cleo.sees(shop.serve('/asks', shop.markup().replace(' async', ' data-consent="" async')));
+  await hasNotShared(cleo, cleo.page);
+  await answers('yes');
+  await until('Cleo keeps what she has seen', async () => await kept(cleo.page) === 2);
+  await answers('');
+  await until('Cleo keeps nothing', async () => !await kept(cleo.page));
+  await cleo.leave();
+
   await ann.page.getByRole('button', { name: 'Do not share' }).click();
   const ben = await come();
   await ben.page.addInitScript(() => { navigator.globalPrivacyControl = true; });
@@ -42,13 +68,14 @@ async function onTheShopsPages(shop, come) {
 
   await ann.page.locator('#loop-assist-choice input').check();
   await until('Ann keeps what she has seen', async () => await kept(ann.page) === 2);
+  assert.ok(await isServedByReaders(agreeing, home));
   for (const [name, script] of Object.entries(await bundles(shop))) {
     shop.serve(`/${name}.js`, script);
-    assert.ok(await isServedByReaders(come, shop.serve(`/${name}`, `<img alt=""><script type="module" src="${name}.js"></script>`)), name);
+    assert.ok(await isServedByReaders(agreeing, shop.serve(`/${name}`, `<img alt=""><script type="module" src="${name}.js"></script>`)), name);
   }
 
   // The same server under a name that the site does not list.
-  const stranger = await come();
+  const stranger = await agreeing();
   await stranger.sees(home.replace('localhost', '127.0.0.1'));
   assert.equal(await stranger.page.locator('img[src^=http]').count(), 2);
 
@@ -72,18 +99,24 @@ async function inTheChat({ hub, forum, folder, session, api, hubctl, serve }, co
   const [chat, frame] = [page.frameLocator('iframe'), () => page.frames()[1]];
   await page.goto(home);
   await chat.locator('#sharing-notice').waitFor();
-  await chat.locator('.picture img[src^=blob]').nth(1).waitFor();
+  await chat.locator('.picture img[src^=http]').nth(1).waitFor();
   const modules = () => frame().evaluate(() => performance.getEntriesByType('resource').flatMap(({ name }) => name.match(/assist\/(?:client|crowd)\.js/) ?? []));
+  // Somebody who writes has not agreed to sharing by that.
+  await chat.locator('#message').fill('Hello');
+  await chat.locator('#message').press('Enter');
+  await chat.locator('#messages').getByText('Hello').waitFor();
+  await hasNotShared({ seen }, frame());
+  assert.deepEqual(await modules(), []);
+
+  await chat.getByRole('button', { name: 'OK', exact: true }).click();
+  await until('the pictures that she has seen are kept', async () => await kept(frame()) === 2);
+  await page.goto(home);
+  await chat.locator('.picture img[src^=blob]').nth(1).waitFor();
   assert.deepEqual(await modules(), ['assist/client.js'], 'the client comes in one piece');
-  assert.equal(await kept(frame()), 0, 'who only reads stores nothing');
   const picture = chat.locator('.picture img').first();
   await picture.dispatchEvent('contextmenu');
   assert.equal(await picture.getAttribute('src'), urls[0], 'the menu copies an address that works elsewhere');
 
-  await chat.getByRole('button', { name: 'OK', exact: true }).click();
-  await page.goto(home);
-  await chat.locator('.picture img').first().waitFor();
-  await until('both pictures are kept', async () => await kept(frame()) === 2);
   await page.goto('about:blank');
   await hubctl('erase', 'image', urls[1], '--yes');
   await page.goto(home);
@@ -100,6 +133,7 @@ async function inTheChat({ hub, forum, folder, session, api, hubctl, serve }, co
   assert.deepEqual(await modules(), []);
 
   const hurried = await reader(page.context().browser());
+  await hasAgreed(hurried.page);
   await hurried.page.route('**/assist/client.js', () => {});
   await hurried.page.goto(home);
   // The picture does not wait for a client that never arrives.
@@ -161,6 +195,12 @@ await withShop({ programs, ports, pictures: 2 }, async (shop) => {
   const come = async () => {
     const someone = await reader(browser);
     await bePatient(someone.page);
+    await someone.page.addInitScript(() => {
+      window.connections = 0;
+      window.RTCPeerConnection = class extends RTCPeerConnection {
+        number = ++window.connections;
+      };
+    });
     return someone;
   };
   try {

@@ -6,6 +6,7 @@ import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { bePatient, waitsForDisk } from './patient.mjs';
 import { hubs } from './people.mjs';
+import { hasAgreed } from './shop.mjs';
 
 // Two browsers may take longer to find one another than a newcomer waits for it: then another one comes.
 const TRIES = 6;
@@ -19,6 +20,7 @@ const MINUTE = 10;
 async function look(person, name, { hub = 1, prepare = async () => {} } = {}) {
   const someone = await person(name);
   await bePatient(someone.page);
+  await hasAgreed(someone.page);
   await prepare(someone);
   const [asked, named] = [/\/images\/im\//, /\/assist\/names/].map((pattern) => someone.asksFor(pattern));
   const sees = async () => {

@@ -3,6 +3,7 @@
 // come one after the other, and stay until all have seen everything.
 import { createHash } from 'node:crypto';
 import { misbehaves } from './assist.mjs';
+import { hasAgreed } from './shop.mjs';
 
 const READERS = 8;
 const PICTURES = 10;
@@ -38,6 +39,7 @@ async function look(someone) {
     }
   });
   await remembers(someone);
+  await hasAgreed(page);
   const begun = performance.now();
   await someone.open(1);
   await page.waitForFunction((all) => {

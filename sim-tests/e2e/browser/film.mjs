@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { seeks } from './assist.mjs';
 import { please } from './people.mjs';
+import { hasAgreed } from './shop.mjs';
 import { pictureOf, writeFilm } from './webm.mjs';
 
 const BYTES = 200_000_000;
@@ -68,6 +69,7 @@ const gets = ({ page }) => page.evaluate(async ([path, most]) => {
 
 export default async (person) => {
   const ann = await person('Ann');
+  await hasAgreed(ann.page);
   await ann.open(1);
   const folder = await mkdtemp(join(tmpdir(), 'loop-film-'));
   const length = await writeFilm(join(folder, FILM), BYTES, await draw(ann, 7), SIZE);
@@ -78,6 +80,7 @@ export default async (person) => {
   // Multiples of an irrational number are spread evenly, and are the same in every run.
   const places = Array.from({ length: SEEKS }, (_, at) => (((at + 1) * Math.SQRT2) % 1) * (length - 1));
   const ben = await person('Ben');
+  await hasAgreed(ben.page);
   for (const someone of [ann, ben]) {
     await someone.open(1);
     const { waits, asked } = await plays(someone, places);

@@ -12,7 +12,7 @@ import { readlinkSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { CHROMIUM, launch } from './chromium.mjs';
-import { isServedByReaders, reader, withShop } from './shop.mjs';
+import { isServedByReaders, sharer, withShop } from './shop.mjs';
 
 const [HUB, SHOP] = ['203.0.113.1', '203.0.113.2'];
 const [programs, outside] = process.argv.slice(2);
@@ -64,10 +64,10 @@ const passes = async (laptops, flags, tries) => {
         // In place of a certificate.
         browsers.push(await launch([`--unsafely-treat-insecure-origin-as-secure=${shop.origin}`], program));
       }
-      const ann = await reader(browsers[0], []);
+      const ann = await sharer(browsers[0], []);
       const page = shop.serve('/', shop.markup().replace(' async', ' data-wait-ms="2500" async'));
       await ann.sees(page);
-      hasPassed = await isServedByReaders(() => reader(browsers[1], []), page, tries);
+      hasPassed = await isServedByReaders(() => sharer(browsers[1], []), page, tries);
     } finally {
       await Promise.all(browsers.map((browser) => browser.close()));
     }

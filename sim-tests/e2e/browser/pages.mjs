@@ -1,5 +1,7 @@
 // No test, but a measurement (docs/contributing/benchmarks.md): how soon the second page of a search is there for somebody who has read the first one,
 // when somebody else has turned to it before.
+import { hasAgreed } from './shop.mjs';
+
 const SEARCHES = 20;
 const MESSAGES = 45; // two pages and more
 const READS = 1000; // milliseconds for which somebody looks at the first page
@@ -43,6 +45,7 @@ const counts = ({ page }) => page.addInitScript(() => {
 
 export default async (person) => {
   const [ann, ben] = [await person('Ann'), await person('Ben')];
+  await Promise.all([ann, ben].map(({ page }) => hasAgreed(page)));
   await counts(ann);
   await ann.open(1);
   await ann.saysAll([...Array.from({ length: MESSAGES }, (_, number) => text(number)), 'that is all']);

@@ -80,6 +80,14 @@ export async function withShop({ programs, ports, hubHost = '127.0.0.1', shopHos
   }
 }
 
+/** The reader of this page has agreed to sharing on an earlier visit, in the chat and on the shop's pages. */
+export const hasAgreed = (page) => page.addInitScript(() => {
+  if (window.origin !== 'null') {
+    localStorage.setItem('loop-chat/shares', 'true');
+    localStorage.setItem('loop-assist/agreed', 'yes');
+  }
+});
+
 /** Somebody with a browser of their own. `permissions`: on one machine, browsers find one another only if a page may use the microphone. */
 export async function reader(browser, permissions = ['microphone']) {
   const page = await (await browser.newContext({ permissions })).newPage();
@@ -101,6 +109,13 @@ export async function reader(browser, permissions = ['microphone']) {
     },
     leave: () => page.context().close(),
   };
+}
+
+/** This is a reader who has agreed to sharing. */
+export async function sharer(browser, permissions) {
+  const someone = await reader(browser, permissions);
+  await hasAgreed(someone.page);
+  return someone;
 }
 
 /** The number of pictures on the disk of a page or frame. */

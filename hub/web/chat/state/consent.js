@@ -8,14 +8,14 @@ const NAME = 'shares';
 
 export const consent = {
   changed: new Signal(),
-  /** There is something to share, so the reader must be told. */
+  /** There is something to share, so the reader may be asked. */
   wanted: new Signal(),
 
-  /** @returns {boolean | null} `null`: they have not answered. */
-  answer: () => store.get(NAME),
+  /** Whether the reader has said yes. Until then, nothing is shared or stored. */
+  isGiven: () => store.get(NAME) === true,
 
-  /** @returns {boolean} */
-  isGiven: () => consent.answer() ?? !prefersPrivacy(),
+  /** Whether neither the reader nor their browser has answered. */
+  isOpen: () => store.get(NAME) === null && !prefersPrivacy(),
 
   /** @param {boolean} isGiven */
   set(isGiven) {

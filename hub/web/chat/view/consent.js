@@ -1,4 +1,4 @@
-// Tells a reader that pictures are shared, keeps their choice in the settings, and shows an owner what sharing has saved.
+// Asks a reader whether they share pictures, keeps their choice in the settings, and shows an owner what sharing has saved.
 
 import { savingsSentence } from '../core/savings.js';
 import { account } from '../state/account.js';
@@ -17,9 +17,9 @@ function startConsent() {
   const choice = h('label', { className: 'choice' }, box, text('sharing-choice'));
   byId('my-data').before(h('section', { className: 'card' }, h('h3', {}, text('sharing-title')), savings, choice));
 
-  const tell = () => consent.answer() === null && consent.isGiven() && !notice.isConnected && scroll.keep(() => byId('contact').before(notice));
+  const ask = () => consent.isOpen() && !notice.isConnected && scroll.keep(() => byId('contact').before(notice));
   // The list is being drawn at that moment.
-  consent.wanted.on(() => queueMicrotask(tell));
+  consent.wanted.on(() => queueMicrotask(ask));
   consent.changed.on(() => {
     box.checked = consent.isGiven();
     scroll.keep(() => notice.remove());

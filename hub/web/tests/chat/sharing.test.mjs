@@ -11,7 +11,6 @@ globalThis.IntersectionObserver = class {
 };
 let erasures = 0;
 globalThis.navigator ??= {};
-navigator.globalPrivacyControl = true;
 globalThis.indexedDB = { deleteDatabase: () => { erasures += 1; } };
 document.querySelectorAll = () => [];
 await import('../../chat/sharing.js');
@@ -30,7 +29,7 @@ async function pathsAskedFor(url) {
   return hub.requests.map(({ paths }) => paths);
 }
 
-test('for a reader who refuses, or whose browser does, pictures come from the hub, and the disk is emptied', async () => {
+test('until a reader agrees, pictures come from the hub, and the disk is emptied', async () => {
   for (const answer of [null, false]) {
     const image = {};
     answer === null || consent.set(answer);
