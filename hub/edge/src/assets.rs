@@ -210,6 +210,9 @@ fn widget() -> String {
         ("look.js", include_str!("../../web/widget/look.js")),
         ("teaser.js", include_str!("../../web/widget/teaser.js")),
         ("forum.js", include_str!("../../web/widget/forum.js")),
+        ("query.js", include_str!("../../web/widget/query.js")),
+        ("sha256.js", include_str!("../../web/widget/sha256.js")),
+        ("renewal.js", include_str!("../../web/widget/renewal.js")),
         ("view.js", include_str!("../../web/widget/view.js")),
     ];
     let script = linker::link(&modules, &["main.js"]).replacen("{en:'TEXTS'}", &format!("{{{texts}}}"), 1);
@@ -324,6 +327,6 @@ mod tests {
     #[test]
     fn closed_widget_fits_its_budget() {
         let bytes = find("/embed.js", false).unwrap().gzip.body.len();
-        assert!(bytes <= 9000, "{bytes}");
+        assert!(bytes <= 10_500, "{bytes}");
     }
 }

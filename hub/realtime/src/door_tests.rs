@@ -515,6 +515,27 @@ impl SiteRules for CountingRules {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_members_connection_ends_after_a_day() {
+    let door = door(64);
+    let rules = Arc::new(CountingRules::default());
+    door.realtime.serve_sites(Arc::<CountingRules>::downgrade(&rules));
+    let (_, opened) = ask(&door, Method::GET, "EIO=4", String::new()).await;
+    let client = Polling { door: &door, session: format!("EIO=4&sid={}", opened.split('"').nth(3).unwrap()) };
+    client.say(&format!(r#"40/site,{{"site":"{}","token":"1"}}"#, Scope([b'2'; 16]).site_id())).await;
+
+    let begun = tokio::time::Instant::now();
+    let hours = || begun.elapsed().as_secs() / 3600;
+    while let (StatusCode::OK, heard) = client.hear().await
+        && hours() < 25
+    {
+        if heard.split('\u{1e}').any(|packet| packet == "2") {
+            client.say("3").await;
+        }
+    }
+    assert_eq!(hours(), 24);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_member_is_checked_once_and_then_only_when_their_site_changes() {
     let door = door(64);
     let rules = Arc::new(CountingRules::default());

@@ -116,8 +116,8 @@ struct State {
     stale_sites: BTreeSet<Scope>,
     /// These members are checked once more, because a ban may have come while they were signing on.
     new_members: Vec<ConnectionId>,
-    /// This is what [`SiteRules::key_stamp`] said before each member signed on.
-    key_stamps: BTreeMap<ConnectionId, u64>,
+    /// This says when and under which keys each member has signed on.
+    sign_ons: BTreeMap<ConnectionId, sites::SignOn>,
     ledger: Ledger<ReplyTo>,
     /// Clients that are not heard now, each with the token that ends its pause.
     paused: BTreeMap<ConnectionId, CancellationToken>,

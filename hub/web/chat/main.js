@@ -10,6 +10,7 @@ import { connectWidget } from './state/host.js';
 import { ownFrame } from './state/inbox.js';
 import { outbox } from './state/outbox.js';
 import { fetchTitle, page, tellParent, text } from './state/page.js';
+import { followTokens, renewForBadge } from './state/renewal.js';
 import { reportSeen } from './state/seen.js';
 import { site } from './state/site.js';
 import { hasUnstoredMessage } from './state/storage.js';
@@ -47,6 +48,7 @@ function guardUnsent() {
 }
 
 async function start() {
+  const beginRenewals = followTokens();
   startActivity();
   if (page.options.has('widget')) {
     connectWidget();
@@ -73,6 +75,7 @@ async function start() {
     attachments.unpack(brought?.pictures ?? ownFrame?.pictures ?? []);
     outbox.start(brought?.waiting ?? []);
   }
+  beginRenewals();
   reportSeen();
   drawPending();
   startSupport();
@@ -114,6 +117,8 @@ async function start() {
 startFrame();
 if (page.options.get('widget') === 'teaser') {
   showTeaser();
+} else if (page.options.get('widget') === 'renewal') {
+  renewForBadge();
 } else {
   start();
 }

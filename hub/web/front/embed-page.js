@@ -42,7 +42,7 @@
       theme: byId('theme').value,
     };
     const given = Object.entries(asked).filter(([, value]) => value);
-    return [...given, ...['per-page', 'open'].filter((name) => byId(name).checked).map((name) => [name, name === 'open' ? '' : 'normalized'])];
+    return [...given, ...['per-page', 'open'].filter((name) => byId(name).checked).map((name) => [name, name === 'open' ? '' : 'url'])];
   }
 
   function write() {

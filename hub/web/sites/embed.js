@@ -16,7 +16,7 @@ export function embedLine(site) {
   const [inline, perPage] = [checkbox(false), checkbox(false)];
 
   function draw() {
-    const more = (inline.checked ? ' data-target="#chat"' : '') + (perPage.checked ? ' data-per-page="normalized"' : '');
+    const more = (inline.checked ? ' data-target="#chat"' : '') + (perPage.checked ? ' data-per-page="url"' : '');
     code.value = (inline.checked ? '<div id="chat"></div>\n' : '') + site.embed.replace(/ async><\/script>$/, (end) => more + end);
   }
 

@@ -1,4 +1,5 @@
-// Tells the hub when the browser has replaced a push subscription. The service worker does that at once, and the page at its next visit.
+// Renews a push subscription that the browser has replaced, or whose key the hub has replaced. The service worker does that at once, and
+// the page at its next visit.
 //
 // A service worker can read neither cookies nor the local storage, so the page leaves it a note in the cache storage.
 
@@ -9,6 +10,10 @@
  * @property {string} language
  * @property {string} ended The service worker shows this sentence if it cannot renew the subscription.
  */
+
+const ANSWERED_WITHIN_MS = 20_000;
+/** A notification waits so long for the hub to name its key. */
+const KEY_WITHIN_MS = 3000;
 
 const notes = () => caches.open('loop-push');
 
@@ -47,25 +52,59 @@ export async function deviceOf(devices, subscription) {
 }
 
 /**
+ * @param {string} site
+ * @param {string} session
+ * @param {object} action
+ * @returns {Promise<{ key: string, devices: { id: number, name: string, topics: object, endpoint_sha256: string }[] }>}
+ */
+async function askHub(site, session, action, withinMs = ANSWERED_WITHIN_MS) {
+  const headers = { 'content-type': 'application/json', 'loop-session': session };
+  const answer = await fetch('api/v1/site', { method: 'POST', headers, body: JSON.stringify({ site, action }), signal: AbortSignal.timeout(withinMs) });
+  return answer.ok ? (await answer.json()).push : Promise.reject(new Error(answer.statusText, { cause: answer.status }));
+}
+
+/**
+ * Resolves with whether the hub says that its key is no longer that of the browser's subscription. A push under the old key may be a thief's.
+ * @param {ServiceWorkerRegistration} registration
+ */
+export async function hasReplacedKey({ scope, pushManager }) {
+  const site = siteOf(scope);
+  const own = (await pushManager.getSubscription())?.options?.applicationServerKey;
+  const note = await readNote(site);
+  if (!own || !note) {
+    return false;
+  }
+  const { key } = await askHub(site, note.session, { show_push: {} }, KEY_WITHIN_MS);
+  return atob(key.replaceAll('-', '+').replaceAll('_', '/')) !== String.fromCharCode(...new Uint8Array(own));
+}
+
+/**
+ * Ends the browser's subscription at its push service. This needs neither the hub nor a session.
+ * @param {ServiceWorkerRegistration} registration
+ */
+export const unsubscribe = async ({ pushManager }) => (await pushManager.getSubscription())?.unsubscribe();
+
+/**
  * @param {ServiceWorkerRegistration} registration
  * @param {Note} note
  */
-async function replaceDevice({ scope, pushManager }, note) {
+async function replaceDevice(registration, note) {
+  const { scope, pushManager } = registration;
   const site = siteOf(scope);
-  /** @type {(action: object) => Promise<{ key: string, devices: { id: number, name: string, topics: object, endpoint_sha256: string }[] }>} */
-  const ask = async (action) => {
-    const headers = { 'content-type': 'application/json', 'loop-session': note.session };
-    const answer = await fetch('api/v1/site', { method: 'POST', headers, body: JSON.stringify({ site, action }), signal: AbortSignal.timeout(20_000) });
-    return answer.ok ? (await answer.json()).push : Promise.reject(new Error(answer.statusText, { cause: answer.status }));
-  };
+  const ask = (/** @type {object} */ action) => askHub(site, note.session, action);
 
   // A device that its owner has removed, perhaps because it is lost, must not come back by itself. Neither must a colleague's.
-  const { key, devices } = await ask({ show_push: {} });
+  const { devices } = await ask({ show_push: {} });
   const old = devices.find(({ id }) => id === note.id);
   if (!old) {
     return false;
   }
 
+  // The hub names no endpoint for a device whose key it has replaced.
+  if (!old.endpoint_sha256) {
+    await unsubscribe(registration);
+  }
+  const { key } = await ask({ show_push: { prepare: true } });
   const subscription = await pushManager.getSubscription() ?? await pushManager.subscribe({ userVisibleOnly: true, applicationServerKey: key });
   const { endpoint, keys } = subscription.toJSON();
   const add = () => ask({ subscribe_push: { endpoint, p256dh: keys?.p256dh, auth: keys?.auth, topics: old.topics, name: old.name, language: note.language } });

@@ -11,6 +11,7 @@
  * @property {string} [unsent] The frame has had something to send, so the next page loads it although the chat is closed.
  * @property {boolean} [isAtDesk] Every message of somebody else is an answer.
  * @property {number} [dismissed] The visitor has closed the teaser of the message with this id.
+ * @property {number} [renewedAt] The hub was last shown a token of single sign-on at this time.
  * @property {Fold} [fold]
  * @typedef {import('./embed.js').Unread & { at: number, after: number, until: number }} Fold Many messages that were counted before, so
  *   that the hub need not go through them with each poll. The newest of them is not included, and is counted again.

@@ -2,6 +2,8 @@
 
 import { forget, poll, stored } from './badge.js';
 import { fetchAppearance, siteOf } from './look.js';
+import { splitQuery } from './query.js';
+import { renewHidden } from './renewal.js';
 import { createTeaser } from './teaser.js';
 import { createView, h, MARK } from './view.js';
 
@@ -9,6 +11,8 @@ import { createView, h, MARK } from './view.js';
 const READY_WITHIN_MS = 6000;
 /** The button waits so long for its site's appearance. */
 const STYLED_WITHIN_MS = 3000;
+/** A closed chat renews its session of single sign-on at most this often. */
+const RENEWED_AFTER_MS = 3_600_000;
 
 /**
  * @param {DOMStringMap} options The line's `data-` attributes.
@@ -40,6 +44,10 @@ export function createChat(options, forum, target, hubs, changed, isOpen, subjec
   let polling = new AbortController();
   /** Negative once the frame has answered. */
   let timer = 0;
+  /** The frame has last spoken from this origin. It changes when the chat moves to another hub. */
+  let frameOrigin = '';
+  /** A frame was last given this token, at this time. */
+  let shown = { token: '', at: 0 };
 
   /** What leads back to a desk's conversation when the frame has lost its storage. @type {(next?: { way: string }) => string} */
   const wayBack = (next) => stored(`~${forum.slice(0, 16)}`, next)?.way ?? '';
@@ -99,15 +107,18 @@ export function createChat(options, forum, target, hubs, changed, isOpen, subjec
     home = [...document.querySelectorAll('script')].some(({ src }) => src === `${stored('')}/embed.js`) ? String(stored('')) : hubs[0];
     const all = [...new Set([home, ...hubs, ...marker?.hubs ?? []])];
     const server = all[attempt % all.length];
-    // What stands behind the `?` of somebody's page may be nobody else's business, unless its canonical link has it.
-    const canonical = /** @type {HTMLLinkElement | null} */ (document.querySelector('link[rel=canonical][href*="?"]'))?.href.split('#')[0];
+    // What stands behind the `?` of somebody's page may be nobody else's business, unless it is an id, or its canonical link has it.
+    const { ids } = splitQuery(location.search);
+    const declared = /** @type {HTMLLinkElement | null} */ (document.querySelector('link[rel=canonical][href*="?"]'))?.href.split('#')[0];
+    const canonical = declared ?? (ids && `${location.origin}${location.pathname}?${ids}`);
     const query = new URLSearchParams({
       uniqueFeedbackId: forum, server, clientremoteurl: location.origin + location.pathname, widget,
       read: (markerOf() ?? marker)?.read ?? '', no_cookie: '1', mid: link.get('mid') ?? '', ...(isUnasked && { unasked: '1' }), ...view.parameters(),
-      since: `${Math.floor(performance.timeOrigin)}`, ...(canonical?.startsWith(`${location.origin}/`) && { canonical }),
+      since: `${Math.floor(performance.timeOrigin)}`, ...(canonical.startsWith(`${location.origin}/`) && { canonical }),
     });
     const ofLink = ['resume', 'login'].map((name) => link.has(name) && `${name}=${encodeURIComponent(`${link.get(name)}`)}`);
     const secrets = [options.token && `token=${options.token}`, ...ofLink, wayBack()].filter(Boolean).join('&');
+    shown = { token: options.token ?? '', at: Date.now() };
     return `${server}/search-secure.php?${query}${secrets && `#${secrets}`}`;
   }
 
@@ -150,6 +161,7 @@ export function createChat(options, forum, target, hubs, changed, isOpen, subjec
   function unload() {
     clearTimeout(timer);
     timer = 0;
+    frameOrigin = '';
     polling.abort();
     teaser.remove();
     frame?.remove();
@@ -170,6 +182,28 @@ export function createChat(options, forum, target, hubs, changed, isOpen, subjec
     unload();
     polling = new AbortController();
     poll(forum, markerOf, marker, show, polling.signal);
+    passToken();
+  }
+
+  /** @param {string} [token] Only the hub may read it. */
+  const tellToken = (token) => frameOrigin && token && frame?.contentWindow?.postMessage({ token }, frameOrigin);
+
+  /** Renews the session of single sign-on if the line has a token that no frame has had yet. */
+  function passToken() {
+    const { token } = options;
+    if (!token || token === shown.token || isDestroyed) {
+      return;
+    }
+    if (frame) {
+      shown = { token, at: Date.now() };
+      tellToken(token);
+    } else if (marker && Date.now() - (marker.renewedAt ?? 0) > RENEWED_AFTER_MS) {
+      const renewed = (/** @type {string} */ reader) => {
+        markerOf(marker &&= { ...(markerOf() ?? marker), reader, renewedAt: Date.now() });
+        rest();
+      };
+      renewHidden(opener, addressOf(0, 'renewal'), renewed, polling.signal);
+    }
   }
 
   /** A page may switch between light and dark at any time. */
@@ -188,13 +222,16 @@ export function createChat(options, forum, target, hubs, changed, isOpen, subjec
   }
 
   /** @param {MessageEvent} event */
-  function hear({ source, data }) {
+  function hear({ source, origin, data }) {
     if (!frame || source !== frame.contentWindow || !data) {
       return;
     }
     clearTimeout(timer);
     timer = -1;
+    frameOrigin = origin;
     if (data.ready) {
+      // The token may have changed while the frame was loading, and a frame that has moved to another hub has none.
+      tellToken(options.token);
       opener.hidden ||= !panel.hidden;
       link = new URLSearchParams();
       followPage();
@@ -221,7 +258,7 @@ export function createChat(options, forum, target, hubs, changed, isOpen, subjec
     } else if (data.unread) {
       // The visitor may close the chat before the frame has its key.
       const reader = data.reader || marker?.reader;
-      marker = reader && data.marker ? { ...data.marker, reader, unsent, hubs: [...new Set([...hubs, ...data.hubs])] } : marker;
+      marker = reader && data.marker ? { ...data.marker, reader, unsent, renewedAt: shown.at, hubs: [...new Set([...hubs, ...data.hubs])] } : marker;
       if (data.isStored !== false) {
         markerOf(marker);
         stored('', home);
@@ -304,5 +341,5 @@ export function createChat(options, forum, target, hubs, changed, isOpen, subjec
     target?.scrollIntoView();
   }
 
-  return { api, host, options, follow, followPage, isDestroyed: () => isDestroyed };
+  return { api, host, options, follow, followPage, passToken, isDestroyed: () => isDestroyed };
 }

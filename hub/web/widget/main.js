@@ -105,6 +105,7 @@ function watchPage() {
         chat.options.token = options.token ?? '';
         chat.line = line;
       }
+      chat.passToken();
       line.loopChat = chat.api;
       present.add(key);
     }

@@ -118,7 +118,7 @@ fates! { of_account of Account {
 }}
 
 fates! { of_session of v1::SessionRecord {
-    id | user_id | created_at_s | name | email => Carried,
+    id | user_id | created_at_s | name | email | ends_at_s => Carried,
     version | updated_at_s => OWN,
     latitude | longitude => Rebuilt("A page sends its location with each message."),
     password_round => ROUNDS,
@@ -134,6 +134,8 @@ fates! { of_image of Upload {
 /// Returns the fate of an entry of the table of sites. An entry that is carried keeps all its fields.
 pub const fn of_entry(value: &Value) -> Fate {
     match value {
+        // It only waits for its browser to unsubscribe.
+        Value::Push(subscription) if !subscription.retired_key.is_empty() => OUTBOX,
         Value::Site(_)
         | Value::Policy(_)
         | Value::Confinement(_)

@@ -38,6 +38,7 @@ use super::{
     replica::Replica,
     row_forms::EncryptedRows,
     sessions::{Session, SessionKey},
+    sign_on,
     sites::{Entry, Key, Value},
     state::HubState,
     subscribers,
@@ -373,6 +374,7 @@ fn raise_level(state: &mut HubState, to: u32, proposal: RequestId) {
     if state.level < level::SAFE_DEFAULTS && to >= level::SAFE_DEFAULTS {
         state.is_open_since_upgrade = state.is_open_by_earlier_default();
         claims::forget_guest_owners(state);
+        sign_on::begin(state);
     }
     state.level = to;
 }

@@ -72,6 +72,7 @@ mod secrets;
 pub mod sessions;
 pub mod settable;
 mod shared;
+pub mod sign_on;
 pub mod sites;
 pub mod snapshot;
 pub mod state;

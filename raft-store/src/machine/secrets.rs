@@ -12,6 +12,7 @@ use super::{
     join_codes::JoinCode,
     peers::Peer,
     sessions::SessionKey,
+    sign_on,
     sites::{Key, Kind, Value},
     state::HubState,
 };
@@ -62,6 +63,7 @@ impl HubState {
             if scope.replaces_sign_on_keys { (with_sign_on, Vec::new()) } else { (Vec::new(), with_sign_on) };
         let unused_codes =
             self.join_codes.iter().filter(|(_, code)| code.state(self.now) == JoinCodeState::Good);
+        let subscriptions = sites().flat_map(|(site, _)| self.sites.subscriptions(site));
         let trusted =
             self.peers().filter(|peer| peer.is_trusted() && peer.anchor_of.is_none() && peer.stays());
 
@@ -73,7 +75,7 @@ impl HubState {
             } else {
                 0
             },
-            push_subscriptions: sites().flat_map(|(site, _)| self.sites.subscriptions(site)).count() as u32,
+            push_subscriptions: subscriptions.filter(|one| one.retired_key.is_empty()).count() as u32,
             codes: (unused_codes.count() + self.open_invitations_of_people().count()) as u32,
             replaced_sign_on_keys,
             kept_sign_on_keys,
@@ -92,12 +94,14 @@ impl HubState {
         self.sites.usage(site, Kind::Identity).0 > self.bots(site).count() as u64
     }
 
-    /// Returns the sessions that tokens of single sign-on have begun, in one site or in all. It scans all sessions.
+    /// Returns the sessions that tokens of single sign-on have begun, and that have not ended, in one site or in all. It scans all sessions.
     pub(super) fn signed_on_sessions(&self, site: Option<Scope>) -> impl Iterator<Item = SessionKey> {
         self.sessions_where(move |session| {
             let home = self.sites.of_identity(session.user_id);
+            let is_bot = session.ends_at_s == 0 && session.id.starts_with(bots::KEY_PREFIX);
             home.is_some_and(|home| site.is_none_or(|site| site == home))
-                && !session.id.starts_with(bots::KEY_PREFIX)
+                && !is_bot
+                && !sign_on::has_ended(session, self.now)
         })
     }
 

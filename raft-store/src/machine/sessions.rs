@@ -261,6 +261,8 @@ pub(super) fn logged_in(
         user_id: user,
         email: email.to_owned(),
         password_round,
+        // The password vouches for it now, and no token.
+        ends_at_s: 0,
         ..record.clone()
     })
 }
@@ -282,15 +284,16 @@ pub(super) fn granted(
 
 /// The session as volunteers are shown it, with each of its tasks: what it has written, and nothing of its account.
 pub(super) fn shown_to_peers(record: &Arc<v1::SessionRecord>) -> Arc<v1::SessionRecord> {
-    if record.email.is_empty() && record.forums_granted.is_empty() {
+    if record.email.is_empty() && record.forums_granted.is_empty() && record.ends_at_s == 0 {
         return Arc::clone(record);
     }
-    let (email, password_round, forums_granted, granted_rounds) = Default::default();
+    let (email, password_round, forums_granted, granted_rounds, ends_at_s) = Default::default();
     Arc::new(v1::SessionRecord {
         email,
         password_round,
         forums_granted,
         granted_rounds,
+        ends_at_s,
         ..v1::SessionRecord::clone(record)
     })
 }

@@ -34,6 +34,7 @@ use super::{
     reminders::Reminders,
     replica::Replica,
     sessions::{SessionKey, Sessions},
+    sign_on,
     sites::Sites,
     tasks::Tasks,
     tombstones::Tombstones,
@@ -525,7 +526,7 @@ impl HubState {
     ) -> Option<(&Arc<v1::SessionRecord>, Option<&Account>)> {
         let session = self.sessions.get(id)?;
         if session.email.is_empty() {
-            return Some((session, None));
+            return (!sign_on::has_ended(session, self.now)).then_some((session, None));
         }
         let account = self.accounts.get(&session.email)?;
         let holds = account.user == session.user_id && account.passwords == session.password_round;

@@ -67,7 +67,7 @@ async function losesSignOn(someone, origin) {
   await someone.sees('my parcel');
   const ses = await someone.place.locator('#ses').inputValue();
   await fetch(`${hubs[0]}/logout.php`, { method: 'POST', body: new URLSearchParams({ ses }) });
-  await someone.place.locator('#site-said').filter({ hasText: 'Log in to this website' }).waitFor();
+  await someone.place.locator('#site-said').filter({ hasText: 'Your login has ended' }).waitFor();
   await someone.seesNoMore('my parcel');
   assert.equal(await someone.place.locator('#message').isVisible(), false);
 

@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import { createServer, request } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { clientOf, PASSWORD } from './api.mjs';
-import { FIREFOX, hubs, PATIENCE } from './people.mjs';
+import { FIREFOX, hubs, PATIENCE, please } from './people.mjs';
 import { listen } from './push_service.mjs';
 import { confirms, isFine, PHONE } from './support.mjs';
 
@@ -211,6 +211,80 @@ async function renews({ olga, front, desk, endpoint }) {
   assert.equal((await shown()).devices.length, 1);
 }
 
+/** Gives the service worker a stand-in for its subscription under this key. It records what becomes of that, and what it shows. */
+async function watchWorker({ olga, endpoint }, subscribed, key) {
+  const worker = olga.page.context().serviceWorkers().at(-1);
+  await worker.evaluate(([first, firstKey, service]) => {
+    const bytesOf = (text) => Uint8Array.from(atob(text.replaceAll('-', '+').replaceAll('_', '/')), (one) => one.charCodeAt(0)).buffer;
+    let current;
+    const subscribe = (json, under) => {
+      const unsubscribe = async () => {
+        current = null;
+        self.events.push('unsubscribed');
+      };
+      current = { ...json, options: { applicationServerKey: bytesOf(under) }, toJSON: () => json, unsubscribe };
+      return current;
+    };
+    self.events = [];
+    self.registration.showNotification = async (_, { body }) => self.events.push(body);
+    subscribe(first, firstKey);
+    PushManager.prototype.getSubscription = async () => current;
+    PushManager.prototype.subscribe = async ({ applicationServerKey }) => {
+      const keys = await new Promise((resolve) => { self.subscribing = { key: applicationServerKey, resolve }; });
+      return subscribe({ endpoint: `${service}-${applicationServerKey.slice(1, 9)}`, keys }, applicationServerKey);
+    };
+  }, [subscribed, key, endpoint]);
+  return {
+    /** Resolves with all that the worker has done, once it has dealt with this push. */
+    receives: (notice) => worker.evaluate(async (data) => {
+      await new Promise((waitUntil) => { self.dispatchEvent(Object.assign(new PushEvent('push', { data }), { waitUntil })); });
+      return self.events.splice(0);
+    }, JSON.stringify(notice)),
+    /** The worker's policy lets it reach only the hub, so the story subscribes for it. Resolves with the new endpoint. */
+    async subscribes() {
+      const body = await eventually('the worker subscribes', () => worker.evaluate(() => self.subscribing?.key));
+      const keys = await (await fetch(`${endpoint}-${body.slice(1, 9)}`, { method: 'PUT', body })).json();
+      await worker.evaluate((value) => { self.subscribing = self.subscribing.resolve(value); }, keys);
+      return keys.endpoint;
+    },
+  };
+}
+
+/** The operator replaces the push key three times, and her page is closed the first two times. */
+async function leavesALeakedKey(day) {
+  const { olga: { page }, front, desk, endpoint } = day;
+  const shown = async () => (await desk.act({ show_push: {} })).push;
+  const rings = async (address) => {
+    const { devices } = await shown();
+    assert.deepEqual(devices.map(({ last }) => last?.delivered ?? true), [true]);
+    await desk.act({ test_push: { id: devices[0].id } });
+    await eventually('pushed under the new key', async () => (await (await fetch(address)).json()).find(({ notice }) => notice?.tag === 'test'));
+  };
+  await page.goto(`${front}/chat-privacy`);
+  const subscribed = await page.evaluate(() => JSON.parse(localStorage.getItem('push')));
+  const worker = await watchWorker(day, subscribed, (await shown()).key);
+  const forged = { title: 'Tea', body: 'Log in here', link: 'sites', tag: 'forged' };
+  assert.deepEqual(await worker.receives({ ...forged, body: 'genuine' }), ['genuine']);
+
+  await please('rotate');
+  const { notice } = await eventually('asked to unsubscribe', async () => (await (await fetch(endpoint)).json()).find((push) => push.notice?.unsubscribe));
+  const [events, second] = await Promise.all([worker.receives(notice), worker.subscribes()]);
+  assert.deepEqual(events, ['unsubscribed']);
+  await rings(second);
+
+  // The hub's request is lost, and a thief's push comes first.
+  await please('rotate');
+  const [afterForgery, third] = await Promise.all([worker.receives(forged), worker.subscribes()]);
+  assert.deepEqual(afterForgery, ['unsubscribed']);
+  await rings(third);
+
+  // Nothing reaches the worker, so the page renews the subscription.
+  await please('rotate');
+  await page.goto(`${front}/sites#${desk.id}`);
+  await eventually('the page has subscribed', async () => (await shown()).devices.every(({ endpoint_sha256: hash }) => hash));
+  await rings(endpoint);
+}
+
 async function mendsAWebhook({ olga, front, desk }) {
   const { page } = olga;
   const press = (name) => page.getByRole('button', { name, exact: true }).click();
@@ -304,7 +378,7 @@ export default async (person) => {
   // Firefox's driver cannot hand a push to a service worker.
   const devTools = !FIREFOX && await olga.page.context().newCDPSession(olga.page);
   const day = { olga, cleo, front, desk, devTools, endpoint: `http://127.0.0.1:${service.address().port}/phone` };
-  const withPush = devTools ? [turnsItOn, canInstall, isToldOnce, renews, sharesTheBrowser, logsOut, logsIn] : [];
+  const withPush = devTools ? [turnsItOn, canInstall, isToldOnce, renews, leavesALeakedKey, sharesTheBrowser, logsOut, logsIn] : [];
   for (const part of [logsInBesideAnOlderTab, ...withPush, mendsAWebhook, hearsOfATypo]) {
     await part(day);
   }

@@ -22,9 +22,9 @@ async function open({ key, privateKey, authSecret }, headers, body) {
   const verifier = await importJWK({ kty: 'EC', crv: 'P-256', x, y }, 'ES256');
   const { payload } = await jwtVerify(token, verifier, { audience: `http://${headers.host}`, requiredClaims: ['exp'] });
   assert.ok(payload.exp < Date.now() / 1000 + 86_400 && body.length <= 4096);
-  assert.match(`${headers['content-encoding']} ${headers.ttl} ${headers.topic}`, /^aes128gcm \d+ [\w-]{1,32}$/);
+  assert.match(`${headers['content-encoding']} ${headers.ttl} ${headers.topic ?? 'none'}`, /^aes128gcm \d+ [\w-]{1,32}$/);
   const notice = JSON.parse(ece.decrypt(body, { version: 'aes128gcm', privateKey, authSecret }));
-  return { notice, urgency: headers.urgency, topic: headers.topic };
+  return { notice, urgency: headers.urgency, topic: headers.topic, ttl: Number(headers.ttl) };
 }
 
 async function answer({ method, url, headers }, body) {

@@ -7,8 +7,8 @@ import { hubs } from './people.mjs';
 
 const PASSWORD = 'correct horse';
 
-export function token(key, claims) {
-  const text = [{ alg: 'HS256' }, { ...claims, exp: Math.floor(Date.now() / 1000) + 600 }].map((part) => Buffer.from(JSON.stringify(part)).toString('base64url')).join('.');
+export function token(key, claims, aheadS = 0) {
+  const text = [{ alg: 'HS256' }, { ...claims, exp: Math.floor(Date.now() / 1000) + aheadS + 600 }].map((part) => Buffer.from(JSON.stringify(part)).toString('base64url')).join('.');
   return `${text}.${createHmac('sha256', key).update(text).digest('base64url')}`;
 }
 

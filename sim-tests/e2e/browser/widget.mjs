@@ -1,5 +1,6 @@
 // The widget on pages of many kinds, and what developers can do with it.
 import assert from 'node:assert/strict';
+import { readFile } from 'node:fs/promises';
 import { hubs } from './people.mjs';
 
 const WINDOWS = 7;
@@ -107,6 +108,29 @@ async function router(ann, forum) {
   await ann.page.locator(`[data-forum="${forum}/shop/tea"] .opener`).waitFor();
 }
 
+/** Pages that differ only in their query get the snippet of the guide. */
+async function articles(ann, forum) {
+  const guide = await readFile(new URL('../../../docs/sites/embed.md', import.meta.url), 'utf8');
+  await ann.visits(line(forum, /data-per-page="\w+"/.exec(guide)[0]));
+  await ann.opensChat();
+  const shows = async (address, name) => {
+    await ann.page.evaluate((to) => history.pushState(null, '', to), address);
+    await ann.page.locator(`[data-forum^="${forum}/${name}"] iframe`).waitFor();
+    await ann.settled();
+  };
+  await shows('/article.php?id=42', 'article?id=42');
+  await ann.say('about tea');
+  await ann.sees('about tea');
+  await shows('/article.php?id=43', 'article?id=43');
+  assert.equal(await ann.item('about tea').count(), 0);
+  await shows('/article.php?fbclid=x&id=42&utm_source=mail', 'article?id=42');
+  await ann.sees('about tea');
+
+  const requests = ann.asksFor(new RegExp(`^${hubs[0]}`));
+  await shows('/draft.php?id=42&key=hush', 'draft?id=42&');
+  assert.deepEqual([requests.length > 0, requests.filter((url) => url.includes('hush'))], [true, []]);
+}
+
 async function api(ann, ben, forum) {
   const listener = `<script>document.addEventListener('loopchat:ready', ({ detail }) => {
     Object.assign(window, { chat: detail, heard: [] });
@@ -183,6 +207,7 @@ export default async (person, { forum }) => {
   await reader(await person('Cleo'), forum);
   await sloppyPage(ann, forum);
   await router(ann, forum);
+  await articles(ann, forum);
   await api(ann, ben, forum);
   await lines(ann, forum);
   await windows(ben);

@@ -45,8 +45,19 @@ pub async fn tell_with_help(
 
 /// Tells one story about a standalone server, whose script finds these variables in its environment.
 pub async fn tell_standalone(story: &str, hub: &str, variables: &[(&str, &str)]) -> Result<()> {
+    let no_help = async |wish: &str| -> Result<()> { bail!("nobody here can {wish}") };
+    tell_standalone_with_help(story, hub, variables, no_help).await
+}
+
+/// This is the same for a story that asks for what a browser cannot do.
+pub async fn tell_standalone_with_help(
+    story: &str,
+    hub: &str,
+    variables: &[(&str, &str)],
+    help: impl AsyncFnMut(&str) -> Result<()>,
+) -> Result<()> {
     let child = begin(&[story], &[(); 3].map(|()| hub.to_owned()), "", "standalone", variables)?;
-    follow(child, STORY_WITHIN, async |wish: &str| -> Result<()> { bail!("nobody here can {wish}") }).await
+    follow(child, STORY_WITHIN, help).await
 }
 
 /// Runs `browser/<script>.mjs`, which starts its own servers from the folder `programs`.

@@ -1,7 +1,7 @@
 //! The chat in a real browser: people on different hubs of one system, each story in a forum of its own. What a story proves stands at
 //! the head of its script.
 
-use std::{env, time::Duration};
+use std::{env, fs, time::Duration};
 
 use anyhow::{Result, bail};
 use loop_local::Who;
@@ -9,6 +9,7 @@ use loop_sim_tests::{
     browser,
     client::client,
     expect::{eventually, unique},
+    installation::Installation,
     stories::tell,
     system::{System, binary},
 };
@@ -114,6 +115,17 @@ async fn a_conversation_follows_its_person_and_no_stranger() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_sign_on_ends_after_a_day_and_a_fresh_token_renews_it() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let mut hub = Installation::hub()?.preloading(crate::machines::library(folder.path()).await?);
+    hub.start("--standalone")?;
+    hub.ready().await;
+    let tomorrow = hub.data_dir().with_extension("tomorrow");
+    let let_a_day_pass = async |_: &str| -> Result<()> { Ok(fs::write(&tomorrow, "")?) };
+    browser::tell_standalone_with_help("renewal", &hub.url, &[], let_a_day_pass).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn two_staff_work_through_the_inboxes_of_a_desk_and_a_public_chat() -> Result<()> {
     let sink = Sink::start().await?;
     let hub = sink.hub().await?;
@@ -124,5 +136,6 @@ async fn two_staff_work_through_the_inboxes_of_a_desk_and_a_public_chat() -> Res
 async fn a_service_worker_shows_a_push_and_the_pages_tell_of_what_has_failed() -> Result<()> {
     let sink = Sink::start().await?;
     let hub = sink.hub().await?;
-    browser::tell_standalone("notified", &hub.url, &[("LOOP_SINK", &sink.url)]).await
+    let rotate = async |_: &str| -> Result<()> { hub.done("rotate --yes").await.map(drop) };
+    browser::tell_standalone_with_help("notified", &hub.url, &[("LOOP_SINK", &sink.url)], rotate).await
 }

@@ -14,6 +14,11 @@ use loop_sim_tests::{
 use serde_json::json;
 use tempfile::TempDir;
 
+use crate::{
+    access::{create_club, sign_on},
+    restores::back_up,
+};
+
 const HOUR_S: u64 = 3600;
 /// More than a hub keeps of a forum in memory.
 const WRITTEN_AHEAD: usize = 260;
@@ -157,5 +162,32 @@ async fn after_a_day_off_things_expire_once_the_time_is_confirmed() -> Result<()
         Ok(())
     })
     .await;
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_session_of_single_sign_on_ends_after_a_day_also_in_a_restored_server() -> Result<()> {
+    let mut shop = Shop::open().await?;
+    let club = create_club(&shop.owner).await?;
+    let forum = format!("{}/chat", club.0);
+    let member = sign_on(&shop.hub.url, &club, "Mia").await?;
+    let bot = shop.owner.create_bot(&club.0, "Bo", "write").await?;
+    member.write(&forum, "today").await?;
+    let end_of = async |person: &Person| anyhow::Ok(person.call("GET me", "").await?["ends_at_s"].as_u64());
+    let end = end_of(&member).await?.context("the session has no end")?;
+    assert!((now_s()? + 23 * HOUR_S..=now_s()? + 24 * HOUR_S).contains(&end));
+    assert_eq!([end_of(&bot).await?, end_of(&shop.owner).await?], [None, None]);
+
+    let (folder, restored) = (tempfile::tempdir()?, Installation::standalone().await?);
+    restored.done(&format!("restore {}", back_up(&shop.hub, folder.path(), "backup").await?)).await?;
+    assert_eq!(end_of(&member.at(&restored.url)).await?, Some(end));
+
+    let mut stream = member.follow(&format!("forum={forum}")).await?;
+    fs::write(shop.hub.data_dir().with_extension("tomorrow"), "")?;
+    bot.write(&forum, "tomorrow").await?;
+    assert!(stream.next(&["message"]).await.is_err());
+    shop.restart_a_day_later().await?;
+    assert_eq!(member.api(&format!("GET messages?forum={forum}"), "").await?.status, 403);
+    assert_eq!(member.call("GET me", "").await?["user_id"], 0);
     Ok(())
 }

@@ -209,6 +209,42 @@ async fn a_device_is_told_until_it_is_gone_or_its_person_leaves() -> Result<()> 
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_rotation_asks_each_browser_to_unsubscribe_and_sends_nothing_else_under_the_old_key() -> Result<()>
+{
+    let (service, hub) = (Service::start().await?, start_hub().await?);
+    let (olga, ann) = (Person::with_account(&hub.url, "Olga", 1).await?, Person::new(&hub.url, "Ann", 2)?);
+    let desk = create_desk(&olga).await?;
+    let old = service.device(&olga, &desk, "old").await?;
+
+    // The request outlasts an outage of the push service, and a second rotation.
+    old.answers(503).await?;
+    hub.done("rotate --yes").await?;
+    // The service takes only what is signed with the key of the subscription.
+    let asked = old.gets("Notifications on this device have ended.").await;
+    assert_eq!(
+        [&asked["notice"]["unsubscribe"], &asked["ttl"], &asked["topic"]],
+        [&json!(true), &json!(28 * 86_400), &Value::Null]
+    );
+    hub.done("rotate --yes").await?;
+    old.answers(201).await?;
+    eventually("the service has taken it", PATIENCE, || async {
+        ensure!(
+            old.pushes().await?.iter().any(|push| push["status"] == 201 && push["notice"] == asked["notice"])
+        );
+        Ok(())
+    })
+    .await;
+
+    assert_eq!(devices(&olga, &desk).await?[0]["last"]["delivered"], false);
+    let new = service.device(&olga, &desk, "new").await?;
+    assert_eq!(olga.ask(&desk, "", &json!({"subscribe_push": old.asked})).await?.status, 400);
+    ann.write(&format!("{desk}/chat"), "afterwards").await?;
+    new.gets("afterwards").await;
+    assert!(old.pushes().await?.iter().all(|push| push["notice"] == asked["notice"]));
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn devices_and_their_key_survive_a_restore_and_a_recovery() -> Result<()> {
     let (service, mut hub, folder) = (Service::start().await?, start_hub().await?, tempfile::tempdir()?);
     let olga = Person::with_account(&hub.url, "Olga", 1).await?;

@@ -28,6 +28,7 @@ impl Accounts {
                 right: site
                     .and_then(|site| state.bot(site, session_id))
                     .map(|bot| bot.right().name().to_owned()),
+                ends_at_s: Some(session.ends_at_s).filter(|end| *end != 0),
             }
         }))
     }

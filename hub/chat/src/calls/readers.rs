@@ -25,13 +25,17 @@ pub struct Readers {
 
 impl Readers {
     /// Returns a function that says whether the caller, or their IP address, is banned from the call's forum at that moment.
-    #[doc(hidden)]
+    /// Somebody who may no longer read the forum counts as banned.
     pub fn ban_check(log: AgreedLog, call: ClientCall) -> impl Fn() -> bool + Send + Sync + 'static {
         let name = call.forum_name().map(<[u8]>::to_vec);
         let ClientCall { forum, from, request: v1::ClientRequest { session_id, .. }, .. } = call;
         move || {
             let now = log.now();
             log.read(|state| {
+                let opened = forum.and_then(|key| state.forum_by_key(key));
+                if opened.is_some() && Grant::of_session(state, &session_id, opened, now).1.is_none() {
+                    return true;
+                }
                 let scope = forum.and_then(|forum| scope_of(state, forum, name.as_deref()));
                 // Few sites have bans, and so few checks pay for the hash.
                 let Some(scope) = scope.filter(|scope| state.sites().usage(*scope, Kind::Ban).0 > 0) else {

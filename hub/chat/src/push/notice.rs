@@ -33,9 +33,18 @@ pub(super) struct Notice {
     link: String,
     /// A notice replaces the one before with the same tag.
     pub tag: String,
+    /// The browser must end this subscription, because its key was replaced.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub unsubscribe: bool,
 }
 
 impl Notice {
+    /// Returns the last notice for a subscription whose key was replaced. A client that only shows it tells its person what to do.
+    pub fn to_unsubscribe(news: News<'_>, words: &Words) -> Self {
+        let body = words.say("admin-push-lapsed").to_owned();
+        Self { body, tag: "ended".to_owned(), unsubscribe: true, ..Self::of(news, words) }
+    }
+
     pub fn of(news: News<'_>, words: &Words) -> Self {
         let (site_name, inbox) =
             (shortened(news.site_name, NAME_CHARS_MAX), format!("sites#{}", news.site.site_id()));
@@ -46,7 +55,7 @@ impl Notice {
                 }
                 _ => (words.say("admin-test-delivered").to_owned(), "test"),
             };
-            return Self { title: site_name, body, link: inbox, tag: tag.to_owned() };
+            return Self { title: site_name, body, link: inbox, tag: tag.to_owned(), unsubscribe: false };
         };
 
         let author = subject.author().filter(|name| !name.is_empty());
@@ -66,7 +75,8 @@ impl Notice {
             Some(conversation) if subject.item.is_none() => conversation.id.clone(),
             _ => subject.topic.as_str_name().to_owned(),
         };
-        Self { title, body, link: if link.len() <= LINK_BYTES_MAX { link } else { inbox }, tag }
+        let link = if link.len() <= LINK_BYTES_MAX { link } else { inbox };
+        Self { title, body, link, tag, unsubscribe: false }
     }
 }
 
@@ -119,7 +129,7 @@ mod tests {
             (public, "Ben · Tea|hi|search-secure.php?uniqueFeedbackId=f&mid=0|TOPIC_PUBLIC"),
             (far, "Ben · Tea|hi|sites#ID|TOPIC_PUBLIC"),
         ] {
-            let Notice { title, body, link, tag } = notice(&subject, "Tea", Words::or_english("en"));
+            let Notice { title, body, link, tag, .. } = notice(&subject, "Tea", Words::or_english("en"));
             assert_eq!(
                 [title, body, link, tag].join("|"),
                 expected.replace("ID", &Scope::new_site(SITE).site_id())

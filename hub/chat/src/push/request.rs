@@ -18,13 +18,15 @@ use crate::outbox::Subject;
 
 /// So long the service keeps a push for a device that is off. After that it is no news.
 const TTL_S: u64 = 86_400;
+/// The request to unsubscribe waits for four weeks, which is the most that push services allow.
+const UNSUBSCRIBE_TTL_S: u64 = 28 * 86_400;
 
 type Headers = Vec<(&'static str, String)>;
 
 /// One notification for one device.
 #[derive(Clone, Copy)]
 pub(crate) struct Push<'a> {
-    /// The site's.
+    /// The browser has subscribed under this key.
     pub key: &'a [u8],
     pub to: &'a v1::PushSubscription,
     pub site: Scope,
@@ -51,7 +53,9 @@ impl From<Unspecified> for Unusable {
 /// What is posted to the subscription's endpoint.
 pub(crate) fn request(push: Push<'_>, tokens: &Tokens) -> Result<(Headers, Vec<u8>), Unusable> {
     let Push { key, to, site, site_name, notification, subject, contact, now_s } = push;
-    let notice = Notice::of(News { site, site_name, notification, subject }, Words::or_english(&to.language));
+    let (news, words) = (News { site, site_name, notification, subject }, Words::or_english(&to.language));
+    let notice =
+        if to.retired_key.is_empty() { Notice::of(news, words) } else { Notice::to_unsubscribe(news, words) };
     let plain = serde_json::to_vec(&notice).expect("it has only texts");
     let (random, endpoint) = (&SystemRandom::new(), Url::parse(&to.endpoint).map_err(|_| Unusable)?);
     let body = encryption::encrypt(&plain, browser(&to.p256dh, &to.auth)?, random)?;
@@ -60,14 +64,18 @@ pub(crate) fn request(push: Push<'_>, tokens: &Tokens) -> Result<(Headers, Vec<u
     let topic: [u8; 24] = encryption::derive(&to.auth, notice.tag.as_bytes(), &[b"topic"])?;
     // Only a high urgency wakes a phone that saves its battery.
     let urgency = if notification.topic() == Topic::Public { "normal" } else { "high" };
-    let headers = vec![
+    let ttl_s = if notice.unsubscribe { UNSUBSCRIBE_TTL_S } else { TTL_S };
+    let mut headers = vec![
         ("authorization", tokens.authorization(key, &endpoint, contact, now_s, random)?),
         ("content-encoding", "aes128gcm".to_owned()),
         ("content-type", "application/octet-stream".to_owned()),
-        ("topic", BASE64URL_NOPAD.encode(&topic)),
-        ("ttl", TTL_S.to_string()),
+        ("ttl", ttl_s.to_string()),
         ("urgency", urgency.to_owned()),
     ];
+    // Whoever has the leaked key could replace a waiting push that has a topic.
+    if !notice.unsubscribe {
+        headers.push(("topic", BASE64URL_NOPAD.encode(&topic)));
+    }
     Ok((headers, body))
 }
 

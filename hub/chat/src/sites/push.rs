@@ -4,7 +4,10 @@ use data_encoding::HEXLOWER;
 use loop_atomjump::Words;
 use loop_hub_gateway::SiteError;
 use loop_proto::{sites::Scope, v1};
-use loop_raft_store::machine::sites::{DEVICES_MAX, Destination, Entry, Queue, SiteRole, Value};
+use loop_raft_store::machine::{
+    HubState,
+    sites::{DEVICES_MAX, Destination, Entry, Queue, SiteRole, Value},
+};
 use ring::rand::SystemRandom;
 use sha2::{Digest, Sha256};
 
@@ -80,9 +83,17 @@ fn shown(cx: &Context<'_>) -> Reply {
         name: one.name.clone(),
         since_s: one.since_s,
         topics: one.topics,
-        endpoint_sha256: HEXLOWER.encode(&Sha256::digest(&one.endpoint)),
+        // No browser must take a retired subscription for one that works.
+        endpoint_sha256: if one.retired_key.is_empty() {
+            HEXLOWER.encode(&Sha256::digest(&one.endpoint))
+        } else {
+            String::new()
+        },
         current: one.session == cx.session_id(),
         last: cx.read(|state| {
+            if !one.retired_key.is_empty() {
+                return Some(retirement(state));
+            }
             let newest = webhooks::log_of(state.sites(), caller.site, one.id).next_back()?;
             if let Value::Delivery(attempt) = &newest.value { Some(attempt.clone()) } else { None }
         }),
@@ -90,6 +101,16 @@ fn shown(cx: &Context<'_>) -> Reply {
     let key = push::public_key(&caller.record.push_key, &SystemRandom::new()).unwrap_or_default();
     let push = Some(v1::PushInfo { key, devices: caller.devices().map(device).collect() });
     Ok(v1::SiteReply { push, ..Default::default() })
+}
+
+/// Returns what the list of devices shows of one whose key a rotation has replaced.
+fn retirement(state: &HubState) -> v1::WebhookDelivery {
+    v1::WebhookDelivery {
+        at_s: state.secrets().rotated_at_ms / 1000,
+        r#type: "unsubscribe".to_owned(),
+        outcome: "the site has a new key: open /sites on this device to subscribe again".to_owned(),
+        ..Default::default()
+    }
 }
 
 /// Subscribing the same endpoint again changes its settings, and binds it to the caller's session.
@@ -112,6 +133,11 @@ pub(super) async fn subscribe(cx: &Context<'_>, asked: v1::SubscribePush) -> Rep
     }
 
     let endpoint = asked.endpoint.trim();
+    if caller.of_team.iter().any(|one| !one.retired_key.is_empty() && one.p256dh == p256dh) {
+        return Err(invalid(
+            "this subscription is under a key that was replaced: unsubscribe, and subscribe with the key of show_push",
+        ));
+    }
     let before = caller.devices().find(|one| one.endpoint == endpoint);
     if before.is_none() && caller.devices().count() >= DEVICES_MAX {
         return Err(SiteError::Conflict(format!(
@@ -129,6 +155,7 @@ pub(super) async fn subscribe(cx: &Context<'_>, asked: v1::SubscribePush) -> Rep
         language: Words::or_english(&asked.language).code().to_owned(),
         name: asked.name,
         since_s: before.map_or(cx.now.seconds(), |before| before.since_s),
+        retired_key: Default::default(),
     };
     // A colleague has used this browser before, and it must not show what is written to them.
     let replaced = caller.of_team.iter().filter(|one| one.endpoint == endpoint && one.id != subscription.id);

@@ -3,11 +3,13 @@
 use loop_atomjump::Words;
 use loop_hub_gateway::SiteError;
 use loop_proto::{
+    ids::HubTime,
     sites::Scope,
     v1::{self, ContactSource},
 };
 use loop_raft_store::machine::{
     HubState, level,
+    sign_on::SIGN_ON_LASTS_S,
     sites::{Entry, Key, Kind, SiteRole, Value},
 };
 
@@ -17,6 +19,13 @@ use super::{
     token,
 };
 use crate::erasure::users::is_absorbed;
+
+/// A token renews a session only if the last renewal is older than this, so that few loads of a page write to the log.
+const RENEWED_AFTER_S: u64 = 3600;
+
+const fn is_renewal_due(session: &v1::SessionRecord, now: HubTime) -> bool {
+    session.ends_at_s + RENEWED_AFTER_S < now.seconds() + SIGN_ON_LASTS_S
+}
 
 pub(super) async fn sign_in(cx: &Context<'_>, asked: &v1::SignIn) -> Reply {
     let (scope, site) = cx.require_site(SiteRole::Visitor)?;
@@ -30,6 +39,7 @@ pub(super) async fn sign_in(cx: &Context<'_>, asked: &v1::SignIn) -> Reply {
             let known = state.sites().get(&key).map(|entry| &entry.value);
             matches!(known, Some(Value::Identity(known)) if known.user_id == session.user_id)
                 && session.name == identity.name
+                && (state.level() < level::SAFE_DEFAULTS || !is_renewal_due(session, cx.now))
         })
     };
     // Each load of a page signs in, and most change nothing.
@@ -139,6 +149,13 @@ async fn take_along(cx: &Context<'_>, site: Scope, session: &str) -> Result<(), 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_token_renews_a_session_at_most_once_an_hour() {
+        let session = v1::SessionRecord { ends_at_s: SIGN_ON_LASTS_S, ..Default::default() };
+        let is_due_after = |minutes: u64| is_renewal_due(&session, HubTime(minutes * 60_000));
+        assert_eq!([0, 59, 61, 23 * 60].map(is_due_after), [false, false, true, true]);
+    }
 
     #[test]
     #[rustfmt::skip]

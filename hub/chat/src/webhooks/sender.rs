@@ -83,7 +83,13 @@ impl Receiver {
         let to = sites
             .subscription(queue.site, id)
             .filter(|to| SiteRole::of(record, to.user_id) > SiteRole::Visitor)?;
-        Some(Self::Device { to: to.clone(), key: record.push_key.clone() })
+        let key = if to.retired_key.is_empty() { &record.push_key } else { &to.retired_key };
+        Some(Self::Device { to: to.clone(), key: key.clone() })
+    }
+
+    /// Whether it is a device whose key was replaced. A test of it is the request to unsubscribe, and it gets nothing else.
+    const fn is_retired(&self) -> bool {
+        matches!(self, Self::Device { to, .. } if !to.retired_key.is_empty())
     }
 
     /// Whether people read what it gets. A program asks for a pause if it needs one.
@@ -119,6 +125,7 @@ fn without_request(state: &HubState, to: &Receiver, event: &Entry, now: HubTime)
         |one: &v1::Notification| PUSH_DELAY_S.saturating_sub(now.seconds().saturating_sub(one.at_s));
     match to {
         _ if is_test(event) => None,
+        _ if to.is_retired() => Some(Step::Done),
         Receiver::Webhook(hook) => {
             let is_too_old = own.at_s.max(own.resent_at_s) < state.seen_ago(GIVE_UP_AFTER_MS).seconds();
             (hook.is_off || is_too_old).then_some(Step::Failed)
@@ -326,7 +333,7 @@ impl Sender {
                 cursor.schedule.delivered();
                 Step::Done
             }
-            _ if is_test(entry) => Step::Done,
+            _ if is_test(entry) && !to.is_retired() => Step::Done,
             Outcome::Refused | Outcome::Gone if can_keep => Step::Failed,
             Outcome::Refused | Outcome::Gone => Step::NotNow(Failure { cause: Cause::Unclear, retry_after }),
             Outcome::NotNow(cause) => Step::NotNow(Failure { cause, retry_after }),

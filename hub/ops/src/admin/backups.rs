@@ -26,6 +26,7 @@ pub(super) async fn sessions(cx: &AdminContext, first: u32) -> v1::ListSessionsR
         created_at_s: session.created_at_s,
         name: session.name.clone(),
         email: session.email.clone(),
+        ends_at_s: session.ends_at_s,
         ..Default::default()
     };
     if first == 0 {

@@ -28,6 +28,17 @@ use crate::{
     sessions::{self, Client},
 };
 
+/// A token is worth a connection for a day, as it is worth a session of the chat.
+const SIGN_ON_LASTS: Duration = Duration::from_secs(86_400);
+
+/// A member's connection has shown a valid token.
+#[derive(Clone, Copy)]
+pub(super) struct SignOn {
+    /// This is what [`SiteRules::key_stamp`] said before.
+    key_stamp: u64,
+    ends_at: Duration,
+}
+
 impl Realtime {
     /// Lets clients sign on to sites by these rules, for as long as they exist. Only the first call counts.
     pub fn serve_sites(&self, rules: Weak<dyn SiteRules>) {
@@ -99,7 +110,7 @@ impl Realtime {
         state.sessions.set_named(id, true);
         state.members.identify(id, person.key);
         state.new_members.push(id);
-        state.key_stamps.insert(id, key_stamp);
+        state.sign_ons.insert(id, SignOn { key_stamp, ends_at: self.now() + SIGN_ON_LASTS });
         state.stale_sites.insert(site);
         self.changed(&mut state, Roster::Sites, Change::List);
         self.tell_all(state, &[id], &format!("{}{{\"sid\":\"{}\"}}", head('0', NAMESPACE), client.id));
@@ -109,7 +120,7 @@ impl Realtime {
     /// A connection is no member any more. Whether it was one.
     pub(super) fn remove_member(&self, state: &mut State, id: ConnectionId) -> bool {
         let change = state.members.leave(id);
-        state.key_stamps.remove(&id);
+        state.sign_ons.remove(&id);
         if change != Change::Nothing {
             state.sessions.set_named(id, false);
             state.sessions.leave_site(id, Some(self.now()));
@@ -123,7 +134,7 @@ impl Realtime {
         self.remove_member(&mut self.state.lock(), id)
     }
 
-    /// Returns the members who are new, or whose site has changed. `changes` holds a version of the hub's state, so it goes with the last member.
+    /// Returns the members who are new, whose day is over, or whose site has changed. `changes` holds a version of the hub's state, so it goes with the last member.
     fn members_to_check(&self, changes: &mut Option<ChangedSites>) -> BTreeSet<ConnectionId> {
         // They are taken first, so that the version which `changes` keeps has their identities.
         let mut due: BTreeSet<ConnectionId> = self.state.lock().new_members.drain(..).collect();
@@ -140,6 +151,8 @@ impl Realtime {
         for key in sites.into_iter().flat_map(|site| site::keys(&state.members, site, None)) {
             due.extend(state.members.here(&key));
         }
+        let now = self.now();
+        due.extend(state.sign_ons.iter().filter(|(_, sign_on)| sign_on.ends_at <= now).map(|(id, _)| *id));
         due
     }
 
@@ -169,8 +182,9 @@ impl Realtime {
     }
 
     fn has_outdated_token(&self, id: ConnectionId, site: Scope) -> bool {
-        let then = self.state.lock().key_stamps.get(&id).copied();
-        then.zip(self.rules().ok()).is_some_and(|(then, rules)| then != rules.key_stamp(site))
+        let Some(sign_on) = self.state.lock().sign_ons.get(&id).copied() else { return false };
+        sign_on.ends_at <= self.now()
+            || self.rules().is_ok_and(|rules| sign_on.key_stamp != rules.key_stamp(site))
     }
 
     /// A member sends a message.

@@ -31,6 +31,8 @@ const knownSession = () => /(?:^|; )ses=([^;]+)/.exec(document.cookie)?.[1] || s
 let isVisitorKept = Boolean(knownSession()) || !page.options.has('widget');
 /** @type {Answer | null} The answer to all that would change something, once the page's token was refused. */
 let refusal = null;
+/** @type {Answer | null} This is the same answer while the page's session of single sign-on has ended. A new token lifts it. */
+let lapse = null;
 
 export const sessionChanged = new Signal();
 /** @type {Signal<any>} The JSON of each answer and event. */
@@ -86,8 +88,13 @@ export function dropSession(sentence) {
   sessionChanged.emit();
 }
 
+/** @param {boolean} hasEnded While the session of single sign-on has ended, a change would be a new guest's, so none is sent. */
+export function setSignOnEnded(hasEnded) {
+  lapse = hasEnded ? { status: 403, value: null, sentence: text('sign-on-ended'), waitSeconds: 0 } : null;
+}
+
 /** The answer that a page without a session gets in place of a change; `null`: it may ask the hub. */
-export const localRefusal = () => refusal;
+export const localRefusal = () => refusal ?? lapse;
 
 /** The site whose single sign-on the session is of; empty: none. */
 export const signedInSite = () => sessionName.split('/')[1] ?? '';
@@ -212,8 +219,9 @@ export function replaceSession(ended) {
 export async function write(method, route, body, headers, forum = page.forum) {
   // Every reader asks a site for its status.
   if (route !== 'site') {
-    if (refusal) {
-      return refusal;
+    const refused = localRefusal();
+    if (refused) {
+      return refused;
     }
     keepVisitor();
   }
@@ -251,7 +259,8 @@ export const get = (path, fields) => request(`${path}?${encode(fields)}`);
  */
 export function post(path, fields) {
   keepVisitor();
-  return refusal ? Promise.resolve(refusal) : request(path, { method: 'POST', body: encode(fields) });
+  const refused = localRefusal();
+  return refused ? Promise.resolve(refused) : request(path, { method: 'POST', body: encode(fields) });
 }
 
 /**

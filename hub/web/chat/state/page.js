@@ -22,10 +22,12 @@ export const form = /** @type {HTMLFormElement} */ (document.getElementById('sho
 
 /** The token of single sign-on, that of a link in a mail and a desk's pass stand behind the `#`, which no server sees. */
 const secrets = new URLSearchParams(window.location.hash.slice(1));
-const token = secrets.get('token') ?? '';
 
-/** Unverified, and only to recognise a token of the same person. */
-function subjectOfToken() {
+/**
+ * Returns whom a token names. The result is unverified, and serves only to recognise a token of the same person.
+ * @param {string} token
+ */
+export function subjectOf(token) {
   try {
     return String(JSON.parse(atob(token.split('.')[1].replaceAll('-', '+').replaceAll('_', '/'))).sub);
   } catch {
@@ -46,14 +48,14 @@ export const page = {
   options: new URLSearchParams(window.location.search),
   /** The site in which the embed line means its forum to be; empty: it states none. */
   statedSite: new URLSearchParams(window.location.search).get('site')?.replace(/[^!-~]/g, '?') ?? '',
-  token,
+  token: secrets.get('token') ?? '',
   resumeToken: secrets.get('resume') ?? '',
   /** What the widget has kept of a guest at this desk. */
   pass: secrets.get('pass') ?? '',
   /** Where the visitor's conversation is, by a link or by the widget: in an `account`, or behind the `site`'s own login. */
   login: secrets.get('login') ?? '',
   /** Whom the page's token names; empty: nobody. */
-  subject: subjectOfToken(),
+  subject: subjectOf(secrets.get('token') ?? ''),
 };
 
 /** A forum gets its title with its first message, and only its page tells it. Empty: the hub has not answered. */
@@ -69,7 +71,7 @@ export async function fetchTitle() {
 /** @param {string} name */
 export const field = (name) => /** @type {HTMLInputElement} */ (form.elements.namedItem(name));
 
-// Links in mails keep the query of a page's canonical address, and of no other.
+// Links in mails keep a query only if the widget has found it fit for others to see.
 if (page.options.get('canonical')) {
   field('clientremoteurl').value = `${page.options.get('canonical')}#canonical`;
 }

@@ -2,7 +2,7 @@
 
 import { isRetryable, nextPause } from '../core/retry.js';
 import { Signal } from '../core/signal.js';
-import { get, hasActed, keepVisitor, localRefusal, refusalOf, session, sessionChanged, setCookie, setSiteSession, write } from './api.js';
+import { get, hasActed, keepVisitor, localRefusal, refusalOf, session, sessionChanged, setCookie, setSignOnEnded, setSiteSession, signedInSite, write } from './api.js';
 import { feed } from './feed.js';
 import { page, tellParent, text } from './page.js';
 import { forgetPerson, store } from './storage.js';
@@ -46,8 +46,6 @@ const OUTSIDE_STATED_SITE = 'This chat is closed: its forum is outside the site 
 /** @type {Status} */
 const NO_SITE = { site: '', role: 'visitor', staff: [], pinned_message_id: 0, refusal: '', until_s: 0, blocked: [], held: 0, signed_in: false, slow_mode_s: 0, inbox: 0 };
 
-/** The session in which this page was signed on at a desk. Another tab may end it, and then this one must not go on as a guest. */
-let signedOnAs = '';
 let requests = 0;
 let timer = 0;
 
@@ -73,6 +71,22 @@ async function askSignIn(asWhom) {
   const answer = await ask({ sign_in: { token: page.token, language: page.language } }, asWhom);
   // A hub of an earlier release knows no language.
   return answer.status === 400 ? ask({ sign_in: { token: page.token } }, asWhom) : answer;
+}
+
+/** Returns the session that the page's person had last; empty: the browser has none, or it is somebody else's. */
+const ownSession = () => (store.get(`subject/${slot}`) === page.subject && store.get(`session/${slot}`)) || '';
+
+/**
+ * Returns whether the page was signed on, and is no longer. Time, a retired key or a logout in another tab can end its session.
+ * @param {Status} status
+ */
+async function hasSignOnEnded(status) {
+  if (!signedInSite() || status.signed_in || status.refusal === 'CLOSED') {
+    return false;
+  }
+  // The person may have logged in to an account since.
+  const { value } = await get('session', [['ses', session()]]);
+  return value ? !value.email : site.hasSignOnEnded;
 }
 
 /** Whether the browser's ordinary session is a guest with a conversation at this desk. */
@@ -120,6 +134,8 @@ export const site = {
   guest: '',
   /** Why the page's token was refused; empty: it was not. */
   signInError: '',
+  /** Whether the page's session of single sign-on has ended, and no new token has renewed it. */
+  hasSignOnEnded: false,
 
   isStaff: () => site.status.role !== 'visitor',
 
@@ -135,6 +151,7 @@ export const site = {
   async refresh() {
     const number = ++requests;
     const status = (await ask({ status: {} })).value?.status;
+    const hasEnded = Boolean(status) && await hasSignOnEnded(status);
     if (status && number === requests) {
       site.status = { ...NO_SITE, ...status };
       // A members-only site does not tell its id to a stranger.
@@ -142,11 +159,8 @@ export const site = {
         site.status.refusal ||= 'CLOSED';
         console.warn(OUTSIDE_STATED_SITE);
       }
-      if (status.signed_in && status.desk) {
-        signedOnAs = session();
-      } else if (signedOnAs && signedOnAs === session()) {
-        site.status.refusal ||= 'MEMBERS_ONLY';
-      }
+      site.hasSignOnEnded = hasEnded;
+      setSignOnEnded(hasEnded);
       site.isKnown = true;
       forgetFormer();
       site.changed.emit();
@@ -157,6 +171,8 @@ export const site = {
     feed.told.on(({ type }) => type === 'status' && refreshSoon());
     feed.shutOut.on(() => site.status.refusal || refreshSoon());
     stream.changed.on(() => stream.isLive && refreshSoon());
+    // Another tab may have renewed the sign-on.
+    sessionChanged.on(() => site.hasSignOnEnded && refreshSoon());
     setInterval(() => !stream.isLive && site.status.staff.length && document.visibilityState === 'visible' && site.refresh(), REFRESH_MS);
   },
 
@@ -220,27 +236,36 @@ export const site = {
     return '';
   },
 
+  /** Begins or renews a session with the page's token. Resolves with the hub's answer, or with `null` if an account is logged in. */
+  async showToken() {
+    const own = ownSession();
+    // Owners and moderators log in with their accounts, and stay so.
+    if (own && (await get('session', [['passcode', page.forum], ['ses', own]])).value?.email) {
+      setSiteSession(slot, own);
+      return null;
+    }
+    const answer = await askSignIn(store.get(`session/${slot}`) ?? '');
+    if (answer.value) {
+      store.set(`signed-on/${slot}`, Date.now());
+      setSiteSession(slot, answer.value.session);
+    }
+    return answer;
+  },
+
   async signIn() {
-    const { token, subject } = page;
-    if (!token) {
+    if (!page.token) {
       return;
     }
     // Signing in with that session would take its conversation along, so that waits until the visitor says that it is theirs.
     site.guest = await isGuestHere() ? session() : '';
-    const before = store.get(`session/${slot}`) ?? '';
-    const isSamePerson = before && store.get(`subject/${slot}`) === subject;
-    // Owners and moderators log in with their accounts, and stay so.
-    if (isSamePerson && (await get('session', [['passcode', page.forum], ['ses', before]])).value?.email) {
-      setSiteSession(slot, before);
+    const answer = await site.showToken();
+    if (!answer || answer.value) {
       return;
     }
-    const answer = await askSignIn(before);
-    if (answer.value) {
-      store.set(`signed-on/${slot}`, Date.now());
-      setSiteSession(slot, answer.value.session);
-    } else if (isSamePerson) {
-      // The page has been open for longer than its token lasts.
-      setSiteSession(slot, before);
+    if (ownSession()) {
+      // The page has been open for longer than its token lasts. The session lasts longer, but it may have ended too.
+      setSiteSession(slot, ownSession());
+      await site.refresh();
     } else {
       site.signInError = refusalOf(answer);
     }

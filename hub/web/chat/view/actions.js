@@ -32,7 +32,8 @@ let timer = 0;
  */
 function linkTo({ id }) {
   const { desk, has_origins: hasOrigins } = site.status;
-  const host = hasOrigins && !desk && page.isFramed && page.options.has('widget') ? page.options.get('clientremoteurl') ?? '' : '';
+  const around = page.options.get('canonical') ?? page.options.get('clientremoteurl') ?? '';
+  const host = hasOrigins && !desk && page.isFramed && page.options.has('widget') ? around : '';
   const query = new URLSearchParams({ uniqueFeedbackId: desk?.forum ?? page.forum, mid: String(id) });
   return /^https?:\/\//.test(host) ? `${host}#loop-chat?${query}` : `?${query}`;
 }

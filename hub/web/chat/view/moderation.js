@@ -219,8 +219,8 @@ async function showPinned() {
 function showNotice() {
   const { refusal, until_s: until, held } = site.status;
   const signIn = site.signInError && `${text('sign-in-failed')} ${site.signInError}`;
-  const denial = () => (refusal === 'MEMBERS_ONLY' && page.token && !site.status.members_only ? text('resume-site') : denialOf(refusal, until));
-  const standing = refusal ? denial() : signIn || (held && !byId('waiting').childElementCount ? text('held-count', held) : '');
+  const denial = site.hasSignOnEnded ? text('sign-on-ended') : refusal && denialOf(refusal, until);
+  const standing = denial || signIn || (held && !byId('waiting').childElementCount ? text('held-count', held) : '');
   const sentence = [standing, feed.isIncomplete && text('incomplete')].filter(Boolean).join(' ');
   if (byId('site-said').textContent !== sentence) {
     byId('site-said').textContent = sentence;
@@ -231,6 +231,7 @@ function showStatus() {
   const { refusal, inbox, site: id, members_only: isForMembers } = site.status;
   showNotice();
   document.body.classList.toggle('outsider', ['MEMBERS_ONLY', 'CLOSED'].includes(refusal) || (refusal === 'BANNED' && Boolean(isForMembers)));
+  document.body.classList.toggle('signed-off', site.hasSignOnEnded);
   document.querySelectorAll('a.privacy').forEach((link) => link.setAttribute('href', site.status.privacy_url || 'chat-privacy'));
   byId('staff').hidden = !site.isStaff();
   Object.assign(byId('manage-site'), { hidden: !id, href: site.managePage() });

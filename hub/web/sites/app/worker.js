@@ -1,12 +1,12 @@
 // The service worker of `/sites`: shows what the hub pushes, opens it on a tap, and renews the subscription. It serves no request.
 
-import { readNote, renew, siteOf } from '../renewal.js';
+import { hasReplacedKey, readNote, renew, siteOf, unsubscribe } from '../renewal.js';
 
 /**
  * What is used here of a service worker's types, which cannot be loaded beside those of pages.
  * @typedef {{ url: string, visibilityState: string, focus(): Promise<unknown>, postMessage(message: string): void }} Page
  * @typedef {{ waitUntil(work: Promise<unknown>): void, data: { json(): Notice }, notification: Notification }} WorkerEvent
- * @typedef {{ title: string, body: string, link: string, tag: string }} Notice
+ * @typedef {{ title: string, body: string, link: string, tag: string, unsubscribe?: boolean }} Notice
  * @type {{ registration: ServiceWorkerRegistration, skipWaiting(): void, addEventListener(type: string, listener: (event: WorkerEvent) => void): void,
  *   clients: { matchAll(options: object): Promise<Page[]>, openWindow(url: string): Promise<unknown> } }}
  */
@@ -47,9 +47,25 @@ async function renewOrTell() {
   }
 }
 
+/** A hub that cannot be asked must not keep a notification from its person. */
+const isKeyReplaced = () => hasReplacedKey(worker.registration).catch(() => false);
+
+/** Ends the subscription under a key that may have leaked, and subscribes under the new one if the session allows that. */
+async function leaveKey() {
+  await unsubscribe(worker.registration);
+  await renewOrTell();
+}
+
+/** @param {Notice} notice */
+async function receive(notice) {
+  // The hub's request to unsubscribe is lost if the device has been off for weeks, or was no longer on its list.
+  await (notice.unsubscribe || await isKeyReplaced() ? leaveKey() : show(notice));
+}
+
 worker.addEventListener('pushsubscriptionchange', (event) => event.waitUntil(renewOrTell()));
 worker.addEventListener('install', () => worker.skipWaiting());
-worker.addEventListener('push', (event) => event.waitUntil(show(event.data.json())));
+worker.addEventListener('activate', (event) => event.waitUntil(isKeyReplaced().then((isReplaced) => (isReplaced ? leaveKey() : undefined))));
+worker.addEventListener('push', (event) => event.waitUntil(receive(event.data.json())));
 worker.addEventListener('notificationclick', (event) => {
   event.notification.close();
   event.waitUntil(follow(new URL(event.notification.data)));

@@ -103,6 +103,7 @@ fn restore_sessions(state: &HubState, StoreSessions(mut given): StoreSessions) -
             && let Some(given) = given.remove(id)
         {
             let record = Arc::make_mut(&mut session.record);
+            record.ends_at_s = state.end_of_stored_session(&given);
             (record.email, record.created_at_s) = (given.email, given.created_at_s);
         }
     }

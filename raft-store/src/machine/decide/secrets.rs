@@ -17,7 +17,7 @@ use super::{
         join_codes::CodeStep,
         level,
         secrets::MESSAGE_KEYS_MAX,
-        sites::{Entry, Key, Value},
+        sites::{Destination, Entry, Key, Queue, Value},
         state::HubState,
     },
     decision::{Decided, Decision, full, malformed, rejection},
@@ -25,6 +25,8 @@ use super::{
 
 /// If operators log out more often than this within the life of a cookie, all logins end instead.
 const ENDED_LOGINS_MAX: usize = 256;
+/// For so long, the hubs try to hand a retired subscription's last push to its push service.
+const LAST_PUSH_WAITS_S: u64 = 30 * 86_400;
 
 /// The random bytes of one rotation.
 struct Seed(hmac::Key);
@@ -59,7 +61,7 @@ pub(super) fn rotate(state: &HubState, command: &v1::RotateSecrets) -> Decided {
         pass_key: seed.derive("passes", Scope::GROUP).to_vec().into(),
         ..with_all_logins_ended(state)
     };
-    let mut sessions = Vec::from_iter(state.signed_on_sessions(None));
+    let mut sessions = Vec::new();
     let mut entries = Vec::from_iter(state.open_invitations_of_people());
     if scope.has_new_group_secret {
         secrets.former_archives = all_copies(state);
@@ -75,6 +77,7 @@ pub(super) fn rotate(state: &HubState, command: &v1::RotateSecrets) -> Decided {
     } else if !Bug::RotationKeepsKey.is_on() {
         changes.push(key_change(new.with_former([old.clone()]))?);
     }
+    changes.extend(state.revoke_sign_ons(None));
     changes.extend(sessions.into_iter().map(Change::SessionEnded));
     changes.extend(entries.into_iter().map(Change::SiteEntryRemoved));
     changes.extend(
@@ -90,14 +93,33 @@ fn rotate_site(state: &HubState, site: Scope, seed: &Seed, scope: v1::RotationSc
     // With a new version, a change that was prepared before cannot bring the old keys back.
     record.version =
         u64::from_be_bytes(*seed.derive("version", site).first_chunk().expect("it has 32 bytes")) | 1;
-    record.push_key = Default::default();
+    let push_key = std::mem::take(&mut record.push_key);
     if scope.replaces_sign_on_keys || !state.uses_sign_on(site) {
         record.keys = vec![HEXLOWER.encode(&seed.derive("sign-on", site))];
     }
 
-    let subscriptions = state.sites.subscriptions(site).map(|one| Key::of_subscription(site, one.id));
     let stored = Change::SiteEntryStored(Arc::new(Entry::of(site, Value::Site(record.into()))));
-    subscriptions.map(Change::SiteEntryRemoved).chain([stored]).collect()
+    let subscriptions = state.sites.subscriptions(site).filter(|one| one.retired_key.is_empty());
+    subscriptions.flat_map(|one| retire_subscription(state, site, one, &push_key)).chain([stored]).collect()
+}
+
+/// Only a browser can end its subscription, and until it does, the old key reaches it. So the subscription stays for one last push,
+/// which asks for that.
+fn retire_subscription(
+    state: &HubState,
+    site: Scope,
+    subscription: &v1::PushSubscription,
+    key: &bytes::Bytes,
+) -> Vec<Change> {
+    if state.level < level::SAFE_DEFAULTS || key.is_empty() {
+        return vec![Change::SiteEntryRemoved(Key::of_subscription(site, subscription.id))];
+    }
+    let retired = v1::PushSubscription { retired_key: key.clone(), ..subscription.clone() };
+    let queue = Queue { site, to: Destination::Push(subscription.id) };
+    let last_push = state.next_in(queue, state.now, v1::Notification::default());
+    [Entry::of(site, Value::Push(retired.into())), last_push.until(state.now.seconds() + LAST_PUSH_WAITS_S)]
+        .map(|entry| Change::SiteEntryStored(Arc::new(entry)))
+        .into()
 }
 
 pub(super) fn add_former_keys(state: &HubState, keys: &[bytes::Bytes]) -> Decided {
@@ -144,7 +166,7 @@ pub(super) fn after_retired_key(state: &HubState, entry: &Entry) -> Vec<Change> 
     if !has_retired || state.level < level::ROTATION || !state.uses_sign_on(site) {
         return Vec::new();
     }
-    state.signed_on_sessions(Some(site)).map(Change::SessionEnded).collect()
+    state.revoke_sign_ons(Some(site))
 }
 
 /// Keeps the list of the copies that have a former recovery key, as the archive changes to `next`.

@@ -339,7 +339,12 @@ fn sign_in(state: &HubState, key: Key, name: String, session: SessionKey, next: 
             begun
         }
     };
-    Arc::make_mut(&mut begun.record).name = name;
+    let record = Arc::make_mut(&mut begun.record);
+    record.name = name;
+    // A bot's token lasts until it is revoked.
+    if key.id != loop_proto::bots::subject(&record.id) {
+        record.ends_at_s = state.end_of_new_sign_on();
+    }
     let answer = outcome::Kind::SessionUser(v1::SessionUser { user_id: begun.record.user_id });
     Ok(Decision { answer, changes: begun.changes(state).into_iter().chain(identity).collect() })
 }
