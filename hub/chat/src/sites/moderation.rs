@@ -152,7 +152,9 @@ pub(super) fn show_user(cx: &Context<'_>, user: u32) -> Reply {
 pub(super) fn names_in_sessions(cx: &Context<'_>, users: &[u32]) -> BTreeMap<u32, String> {
     cx.read(|state| {
         let sessions = users.iter().flat_map(|user| state.sessions_of_user(*user));
-        let live = sessions.filter(|session| state.session(&session.id).is_some());
+        // A member keeps their name when their sign-on has ended.
+        let live =
+            sessions.filter(|session| session.email.is_empty() || state.session(&session.id).is_some());
         live.map(|session| (session.user_id, session.name.clone())).collect()
     })
 }

@@ -40,7 +40,7 @@ pub fn rotation_warning(effects: &v1::RotateReply, hubs: &[v1::HubSecrets], widt
         some(
             effects.push_subscriptions,
             "device",
-            "will get no push notifications until staff switch them on again.",
+            "will be asked to unsubscribe from the old push key, and to subscribe under the new one.",
         ),
         some(effects.codes, "unused code", "for peers, hubs, staff or devices will be revoked."),
         of_sites(&effects.replaced_sign_on_keys, "Nobody can sign on until the website has its new key"),
