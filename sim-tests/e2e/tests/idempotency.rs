@@ -98,7 +98,7 @@ async fn writers_wait_rather_than_have_their_keys_forgotten() -> Result<()> {
 
     let refused = post(2000).await?;
     assert!(
-        refused.status == 429 && (600..=900).contains(&refused.header("retry-after").parse()?),
+        refused.status == 429 && (600..=900).contains(&refused.header("retry-after").parse::<u32>()?),
         "{refused:?}"
     );
     assert_eq!(post(0).await?.json()["id"], first);
