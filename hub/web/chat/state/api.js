@@ -198,10 +198,11 @@ export const readSavings = () => request(`assist/savings?${new URLSearchParams({
 
 /**
  * Continues in a new session, because hubs refuse writes in one that has ended. Another page of this browser may have begun one already.
+ * A session of single sign-on stays, because only the website's token can replace it.
  * @param {string} ended
  */
 export function replaceSession(ended) {
-  if (session() === ended) {
+  if (session() === ended && !signedInSite()) {
     const stored = store.get(sessionName);
     setSession(stored && stored !== ended ? stored : uniqueNumber() + uniqueNumber());
   }
@@ -238,7 +239,7 @@ export async function write(method, route, body, headers, forum = page.forum) {
     return answer;
   }
   replaceSession(used);
-  return send();
+  return session() === used ? answer : send();
 }
 
 /**

@@ -4,7 +4,7 @@ import { canSolve, solve } from '../core/proof.js';
 import { isRetryable, isUnwritten, mayDouble, nextPause, requestOf, restore } from '../core/retry.js';
 import { Signal } from '../core/signal.js';
 import { account } from './account.js';
-import { isAfterUpgrade, read, refusalOf, replaceSession, session, write } from './api.js';
+import { isAfterUpgrade, read, refusalOf, replaceSession, session, signedInSite, write } from './api.js';
 import { connection } from './connection.js';
 import { feed, timeline } from './feed.js';
 import { ownFrame } from './inbox.js';
@@ -105,7 +105,7 @@ async function confirm(message, id) {
  */
 async function leaveSession(message) {
   const ended = requestOf(message)?.session ?? '';
-  const wasLoggedIn = account.standing?.email || site.status.signed_in || ownFrame;
+  const wasLoggedIn = account.standing?.email || signedInSite() || ownFrame;
   replaceSession(ended);
   if (!wasLoggedIn) {
     return session() !== ended;
