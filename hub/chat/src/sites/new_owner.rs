@@ -143,7 +143,7 @@ impl Offer {
         match self {
             Self::Forum(invitation, forum) => {
                 set_forum_owner(cx, forum, user).await?;
-                cx.change(invitation.key.scope, 0, [], vec![invitation.to_wire()]).await?;
+                forget(cx, &invitation).await;
                 Ok(v1::SiteReply::default())
             }
             Self::Site(invitation, site) => {
@@ -155,9 +155,15 @@ impl Offer {
                 });
                 // The version lets only one of two people through who follow the link at once.
                 let store = with_owner(cx, scope, *site, user);
-                cx.change_with_extras(scope, version, store, vec![invitation.to_wire()], extras).await?;
+                cx.change_with_extras(scope, version, store, Vec::new(), extras).await?;
+                forget(cx, &invitation).await;
                 shown(cx, scope, SiteRole::Owner)
             }
         }
     }
+}
+
+/// Removes an invitation that was used. It is void already, because its stand-in is no longer the owner, so a failure does no harm.
+async fn forget(cx: &Context<'_>, invitation: &Entry) {
+    let _ = cx.change(invitation.key.scope, 0, [], vec![invitation.to_wire()]).await;
 }
