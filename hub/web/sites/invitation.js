@@ -52,7 +52,7 @@ export async function acceptWithNewAccount({ place, token, owner }, password) {
     if (!isRefusal(error) || error.status !== CONFLICT) {
       throw error;
     }
-    if (!window.confirm(text('replace-question', isolated(owner)))) {
+    if (!window.confirm(text('take-address-question', isolated(owner)))) {
       return false;
     }
     await ask(place, { accept_invitation: { token, password, replace_account: true } });
