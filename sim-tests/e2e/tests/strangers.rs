@@ -63,9 +63,9 @@ async fn a_stranger_who_acts_first_at_every_step_of_a_public_server_gains_nothin
     assert_eq!(stranger.ask("", "my-site", &set_password("mine now")).await?.status, 403);
 
     let mut sites = Vec::new();
-    for kind in ["", "--desk"] {
+    for kind in ["", " --desk"] {
         let made = hub
-            .done(&format!("site create Shop --owner olga@example.org --origin https://shop.example {kind}"))
+            .done(&format!("site create Shop --owner olga@example.org --origin https://shop.example{kind}"))
             .await?;
         sites.push((made["id"].as_str().context("no id")?.to_owned(), made["token"].clone()));
     }
