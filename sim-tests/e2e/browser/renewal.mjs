@@ -18,6 +18,7 @@ export default async (person) => {
   const owner = await account('olga@tea.example');
   const create = async (more) => (await api(owner, 'site', { action: { create: { name: 'Tea', ...more } } })).sites[0];
   const [club, blog, desk] = [await create({ confinement: { members_only: true } }), await create({}), await create({ desk: true })];
+  await api(owner, 'messages', { forum: `${club.id}/chat`, text: 'Welcome' });
   const [ann, bob, cai] = [await person('Ann'), await person('Bob'), await person('Cai')];
   for (const [someone, site] of [[ann, club], [bob, blog], [cai, desk]]) {
     await someone.visits(pageOf(site, someone.name));
