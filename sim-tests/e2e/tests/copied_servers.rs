@@ -31,7 +31,7 @@ struct Story {
     olga: Person,
     /// He subscribes to `letters`, and has logged in in German.
     sam: Person,
-    /// She has no account. She has opened `porch`, asked at the desk, and entered the password of `vault`.
+    /// She has no account. She has asked at the desk, and entered the password of `vault`.
     gwen: Person,
     banned: Person,
     bot: Person,
@@ -70,7 +70,6 @@ impl Story {
         subscribe_quietly(&sam, "letters").await?;
 
         let mut gwen = Person::new(&hub.url, "Gwen", 3)?;
-        gwen.write("porch", "anybody here?").await?;
         for (forum, setting) in [
             ("garden", ("setforumassist", "on")),
             ("vault", ("setforumpassword", "sesame")),
@@ -160,9 +159,7 @@ impl Story {
         found["same user after a login"] =
             (Person::with_account(&hub.url, "Olga", 1).await?.user().await? == olga.user().await?).into();
 
-        let mut registered = gwen;
-        registered.log_in("gwen@example.org").await?;
-        found["Gwen owns what she has opened"] = standing(&registered, "porch").await?["owner"].take();
+        found["Olga owns what she has claimed"] = standing(&olga, "vault").await?["owner"].take();
         Ok(found)
     }
 
@@ -199,6 +196,10 @@ async fn people_find_the_same_on_the_original_a_restore_and_a_recovery() -> Resu
     let push = Service::start().await?;
     let folder = tempfile::tempdir()?;
     let mut hub = sink.hub().await?;
+    // `plugin-texts on` needs a listed peer. No peer gets this id.
+    hub.kill().await?;
+    hub.start("--plugin-peers p99")?;
+    hub.ready().await;
     let story = Story::tell(&hub, &sink, &push).await?;
 
     let backup = back_up(&hub, folder.path(), "backup").await?;
@@ -210,7 +211,7 @@ async fn people_find_the_same_on_the_original_a_restore_and_a_recovery() -> Resu
     copy_folder(&peer.data_dir(), &archive)?;
 
     let original = story.use_all(&hub, &sink, "on the original").await?;
-    let features = ["sharing", "plugin texts", "image", "Gwen owns what she has opened"];
+    let features = ["sharing", "plugin texts", "image", "Olga owns what she has claimed"];
     assert!(
         features.iter().all(|what| original[what] == true) && original["copies wanted"] == 1,
         "{original:#}"
@@ -235,10 +236,7 @@ async fn people_find_the_same_on_the_original_a_restore_and_a_recovery() -> Resu
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_repair_keeps_an_image_that_is_newer_than_the_backup() -> Result<()> {
-    let mut hub = Installation::hub()?;
-    // `plugin-texts on` needs a listed peer. No peer gets this id.
-    hub.start("--standalone --plugin-peers p99")?;
-    hub.ready().await;
+    let mut hub = Installation::standalone().await?;
     let folder = tempfile::tempdir()?;
     let ann = Person::new(&hub.url, "Ann", 1)?;
     ann.write("tea", "before").await?;

@@ -237,7 +237,8 @@ pub fn sha256_of(file: &Path) -> Result<ContentHash> {
 
 /// Publishes the files of a folder under `/chat/images/im`, whatever their names are.
 async fn publish_as_an_earlier_release(hub: &Installation, dir: &Path) -> Result<()> {
-    let (hubs, token) = loop_admin::credentials(&[], None, Some(&hub.data_dir()))?;
+    let (hubs, token) =
+        loop_admin::credentials(&[loop_admin::DEFAULT_HUB.to_owned()], None, Some(&hub.data_dir()))?;
     let admin = Admin::new(&hubs, PATIENCE)?.with_token(token.context("no token")?)?;
     for file in fs::read_dir(dir)? {
         let file = file?;
