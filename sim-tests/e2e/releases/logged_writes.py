@@ -66,6 +66,10 @@ def php_routes(server: Server) -> Story:
     yield "php: post in place of a notice", FIXED
     private = bob.post("php", "to a user", whisper_to=f"192.97.110.110:{user_id(ann)}")
     yield "php: to a user", FIXED
+    bob.post("php", "to a user without an address", whisper_to=f":{user_id(ann)}")
+    yield "php: to a user without an address", FIXED
+    bob.post("php", "to two users", whisper_to=f"1.2.3.4:{user_id(ann)},1.2.3.5:6")
+    yield "php: to two users", FIXED
     bob.post("php", "reply", reply_to=first, reply_name="Annie")
     yield "php: reply", FIXED
     ann.post("php", "private reply", reply_to=private, whisper_to="", whisper_site="1.2.3.4:5")
@@ -122,6 +126,8 @@ def grpc_methods(server: Server) -> Story:
 
     first = TYPES["PostReply"].FromString(rpc("Post", forum="grpc", text=TEXT, request_id="1", author="<b>Ann")).id
     yield "grpc: Post", FIXED
+    rpc("Post", forum="grpc", text="to Bob", request_id="2", whisper_to=user_id(Visitor(server.url, BOB)))
+    yield "grpc: Post to a user", FIXED
     rpc("Reply", post={"forum": "grpc", "text": "reply", "request_id": "3"}, reply_to=first, reply_name="Annie")
     yield "grpc: Reply", FIXED
     rpc("SendMessage", forum="grpc", text="sent", idempotency_key="4")
@@ -193,7 +199,7 @@ def commands(server: Server) -> Iterator[Any]:
 
 
 def logged_writes(server: Server) -> list[dict[str, Any]]:
-    """Describes each write in the log. The random name of a site's forum is replaced by the forum's number."""
+    """Describes each write in the log. The random name of a site's forum is replaced, and so is a fingerprint, which covers that name."""
     writes = {}
     site_forums: list[str] = []
     for command in commands(server):
@@ -205,6 +211,8 @@ def logged_writes(server: Server) -> list[dict[str, Any]]:
             if "/" in fields.get("passcode", ""):
                 site_forums.append(fields["passcode"])
                 fields["passcode"] = f"SITE/{list(dict.fromkeys(site_forums)).index(fields['passcode'])}"
+                if fields.get("msg_id", "").startswith("~#"):
+                    fields["msg_id"] = "FINGERPRINT"
             write = {
                 "request_id": command.request_id.hex(),
                 "form": fields,

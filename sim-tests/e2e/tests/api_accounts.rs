@@ -178,6 +178,14 @@ async fn a_post_that_nobody_would_read_is_refused() -> Result<()> {
     }
     assert!(!ben.read("lobby").await?.concat().contains("by a form"));
 
+    // A forum that somebody may not read does not pass for an empty one.
+    olga.act("", "locked", json!({"set_forum_password": {"password": "open sesame"}})).await?;
+    for route in ["search", "unread", "watch"] {
+        let refused =
+            ben.get(route, &[("passcode", "locked"), ("q", "tea"), ("at", "0"), ("after", "0")]).await?;
+        assert_eq!((refused.status, refused.verdict()), (403, "FORUM_PASSWORD"), "{route}");
+    }
+
     // A retry is answered even after its session has ended.
     let last_words = json!({"forum": "lobby", "idempotency_key": "last"});
     assert_eq!(outcome(&cleo, last_words.clone()).await?, "201 ");

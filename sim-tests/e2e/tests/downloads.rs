@@ -48,11 +48,7 @@ pub async fn messages_are_taken_away(system: &System, ann: &str, ben: &str, to_b
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_file_has_more_messages_than_one_batch() -> Result<()> {
-    let mut hub = Installation::hub()?;
-    hub.start(
-        "--standalone --session-messages-per-min 0 --address-messages-per-min 0 --forum-messages-per-min 0",
-    )?;
-    hub.ready().await;
+    let hub = Installation::standalone().await?;
     let ann = Person::new(&hub.url, "Ann", 1)?;
     let mut ids = Vec::new();
     for _ in 0..67 {

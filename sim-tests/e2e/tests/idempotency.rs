@@ -81,11 +81,7 @@ async fn a_post_is_written_once_and_its_key_serves_no_other() -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn writers_wait_rather_than_have_their_keys_forgotten() -> Result<()> {
-    let mut hub = Installation::hub()?;
-    hub.start(
-        "--standalone --session-messages-per-min 0 --address-messages-per-min 0 --forum-messages-per-min 0",
-    )?;
-    hub.ready().await;
+    let hub = Installation::standalone().await?;
     hub.done("bounds set receipts=1000").await?;
     let ann = Person::new(&hub.url, "Ann", 1)?;
     let post = async |key: u32| {

@@ -476,12 +476,14 @@ mod tests {
     }
 
     /// What they are told from what is kept, and without it; and the same for who watches, and has been sent a list before.
-    fn told(slot: &Slot, call: &Call, before: Option<&Shown>) -> [(Vec<u8>, Changed); 2] {
+    fn told(slot: &Slot, call: &Call, user_id: u32, before: Option<&Shown>) -> [(Vec<u8>, Changed); 2] {
+        let record = v1::SessionRecord { user_id, ..Default::default() };
+        let session = Session::of(Some(&record));
         let told = |window: &ForumWindow, list| {
             let view =
                 HubView { window: Some(window), fetched: &Fetched::default(), list, is_verified: true };
-            let polled = render(call, Session::default(), None, &view).unwrap().naming("id").body;
-            (polled, render_change(call, Session::default(), &view, before).unwrap())
+            let polled = render(call, session, None, &view).unwrap().naming("id").body;
+            (polled, render_change(call, session, &view, before).unwrap())
         };
         slot.read(|window| [Some(&slot.list), None].map(|list| told(window, list))).unwrap()
     }
@@ -501,8 +503,9 @@ mod tests {
                 now_s += [0, 1, 30, 4000][passed];
                 let said = |to: &str| {
                     let (whisper_to_address, shouted_at_s) = (to.to_owned(), now_s);
+                    let whisper_to_id = (!to.is_empty()).then_some(414);
                     let message = v1::MessageStored { id: number, active: true, ..Default::default() };
-                    Kind::MessageStored(v1::MessageStored { whisper_to_address, shouted_at_s, ..message })
+                    Kind::MessageStored(v1::MessageStored { whisper_to_address, whisper_to_id, shouted_at_s, ..message })
                 };
                 let fact = match what {
                     0 => said(""),
@@ -510,10 +513,10 @@ mod tests {
                     2 => Kind::MessageRemoved(v1::MessageRemoved { id: number, forum_id: 7 }),
                     reader => {
                         // Only the session `abc` is whispered to; it asks first or last.
-                        let sessions = [["", "abc"], ["abc", ""]][reader % 2];
-                        let calls = sessions.map(|session| asked(reader, session, number, now_s));
-                        let [_, sent] = calls.map(|call| {
-                            let [kept, anew] = told(&slot, &call, before.as_ref());
+                        let sessions = [[("", 0), ("abc", 414)], [("abc", 414), ("", 0)]][reader % 2];
+                        let [_, sent] = sessions.map(|(session, user)| {
+                            let call = asked(reader, session, number, now_s);
+                            let [kept, anew] = told(&slot, &call, user, before.as_ref());
                             assert_eq!(kept, anew);
                             kept.1.0
                         });

@@ -327,6 +327,9 @@ mod tests {
         window::{ForumWindow, Rows},
     };
 
+    /// This user searches. Their session has the address 192.97.98.99.
+    const READER: u32 = 414;
+
     fn message(id: u32, text: &str) -> v1::MessageStored {
         let (text, html) = (text.to_owned(), format!("<b>{text}</b>"));
         v1::MessageStored {
@@ -368,7 +371,8 @@ mod tests {
             Ok(wanted) => wanted,
             Err(refusal) => return (refusal, false),
         };
-        let mut search = Search::begin(&call, &wanted, Session::default(), &Whole(&window));
+        let reader = v1::SessionRecord { user_id: READER, ..Default::default() };
+        let mut search = Search::begin(&call, &wanted, Session::of(Some(&reader)), &Whole(&window));
         let (first, rest) = messages.split_at(sure.unwrap_or(messages.len()));
         first.iter().for_each(|message| search.take(message));
         if sure.is_some() {
@@ -410,9 +414,13 @@ mod tests {
     #[test]
     fn a_reader_finds_what_was_said_and_what_was_whispered_to_them() {
         let whisper =
-            v1::MessageStored { whisper_to_address: "192.9.9.9".into(), ..message(9, "tea for two") };
+            v1::MessageStored { whisper_to_address: "192.97.98.99".into(), ..message(9, "tea for two") };
         let typed = v1::MessageStored { status: MessageStatus::Typing.into(), ..message(8, "tea") };
-        let to_reader = v1::MessageStored { whisper_to_address: "192.97.98.99".into(), ..message(7, "tea?") };
+        let to_reader = v1::MessageStored {
+            whisper_to_address: "192.97.98.99".into(),
+            whisper_to_id: Some(READER),
+            ..message(7, "tea?")
+        };
         let hidden = v1::MessageStored { active: false, ..message(6, "tea") };
         let again = message(5, "Tea \"5\"");
         let all = [whisper, typed, to_reader, hidden, again.clone(), again, message(4, "coffee")];
@@ -486,6 +494,7 @@ mod tests {
             let mut messages: Vec<_> = (1..=105).rev().map(|id| message(id, "tea")).collect();
             let whisper = messages.iter_mut().find(|message| message.id == whispered).unwrap();
             whisper.whisper_to_address = "192.97.98.99".into();
+            whisper.whisper_to_id = Some(READER);
             let first = page("q=tea", &messages);
             assert_eq!(first["next"].as_array().unwrap().len(), named, "{whispered} is whispered");
             assert_eq!(ids(&page("q=tea&page=3", &messages))[0], 65, "and its reader finds it all the same");

@@ -64,6 +64,7 @@ pub const IMPROVED: &[(&str, &[&str], &str)] = &[
     ("201", &[".loggedIn", ".subscribeToggle"], ANONYMOUS),
     ("202", &[".res", "slashes"], VISIT),
     ("203", &[".res", "slashes", "session"], VISIT),
+    ("215", &[".res"], "a whisper to an address that many sessions share is shown only to its author"),
     ("219", &[".res"], "a forum in the session's list is read here as through the PHP"),
     ("220", &[".res"], VISIT),
     ("223", &["status", "location"], FAST),
