@@ -11,6 +11,7 @@ from typing import Any
 
 import brand
 import imported
+import intended
 from moderated import act, log_in, sign_on
 from system import System, eventually, free_ports, require, run, succeed
 from visitor import CALLBACK, Response, Visitor, fetch
@@ -201,7 +202,7 @@ def probes(programs: Path, work: Path, hubctl_port: str, compat: list[str]) -> I
         return of_response(caller.api(line.replace("ID", str(message)), **API[line]))
 
     def post_as_new_guest() -> Answer:
-        """Only the first post of a session gets a warning, so each attempt needs another session."""
+        """Releases up to 1.0.0 warn in the first post of a session, so each attempt needs another session."""
         guest = Visitor(system.hub(), caller.api("POST sessions").json()["session"])
         return of_response(guest.api("POST messages", forum=FORUM, text="I am new here"))
 
@@ -278,7 +279,7 @@ def check(programs: Path, release: Path, work: Path) -> None:
     port = "ops" if "operators' port: /readyz" in recorded else "grpc"
 
     def compare(name: str, ask: Callable[[], Answer]) -> None:
-        missed = list(differences(recorded[name], ask()))
+        missed = sorted(set(differences(recorded[name], ask())) - intended.differences(release.name, name))
         require(not missed, f"{name}: {'; '.join(missed)}")
 
     asked = set()

@@ -42,14 +42,33 @@ def record(community: Community) -> dict[str, Any]:
 
     owners = {forum: accounts.user_id(authors[name]) for name, forum in FIRST_AUTHORS.items()}
     recorded = {"site": site, "staff": staff, "owners": owners}
-    check(community, recorded)
+    check_rights(community, recorded)
     return recorded
 
 
 def check(community: Community, recorded: dict[str, Any]) -> None:
+    check_rights(community, recorded)
+    check_guest_gains_nothing(community)
+
+
+def owner_of(community: Community, forum: str) -> int | None:
+    owner: int | None = community.hubctl("forum", "show", "--name", forum)["people"]["owner"]
+    return owner
+
+
+def check_guest_gains_nothing(community: Community) -> None:
+    """The release has noted Gil as the first author. That must not make him the owner when he signs up now."""
+    gil = accounts.log_in(community.url(), "Gil")
+    [first] = eventually(lambda: call(gil, f"GET messages?forum={GUESTS_FORUM}"))["messages"]
+    require(first["author"]["id"] == accounts.user_id(gil), f"Gil's account is not the author of {first}")
+    owner = owner_of(community, GUESTS_FORUM)
+    require(owner is None, f"user {owner} owns a forum because he has written first as a guest")
+
+
+def check_rights(community: Community, recorded: dict[str, Any]) -> None:
     hub, site = community.url(), recorded["site"]
     for forum, user in recorded["owners"].items():
-        found = community.hubctl("forum", "show", "--name", forum)["people"]["owner"]
+        found = owner_of(community, forum)
         require(found == user, f"the owner of {forum} was {user}, and is {found}")
     for name, forum in FIRST_AUTHORS.items():
         owner = accounts.log_in(hub, name)

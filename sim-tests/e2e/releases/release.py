@@ -20,11 +20,10 @@ import options
 import restored
 import standalone
 import stored
-from system import Mismatch, run, succeed
+from system import LIST, Mismatch, releases, run, succeed
 
 HERE = Path(__file__).resolve().parent
 REPOSITORY = HERE.parents[2]
-LIST = HERE / "releases.txt"
 
 # Each check, with the file that a release has if it had the feature. Every release has the others.
 CHECKS: dict[str, tuple[Callable[[Path, Path, Path], None], str | None]] = {
@@ -43,11 +42,6 @@ CHECKS: dict[str, tuple[Callable[[Path, Path, Path], None], str | None]] = {
 
 # The parts of the list of releases that `check --releases` can name.
 SELECTIONS = {"all": slice(None), "newest": slice(-1, None), "older": slice(-1)}
-
-
-def releases() -> list[str]:
-    """The names of all releases, oldest first."""
-    return [line.split()[0] for line in LIST.read_text().splitlines() if line and not line.startswith("#")]
 
 
 def git(*words: str) -> bytes:

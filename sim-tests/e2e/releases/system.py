@@ -11,6 +11,8 @@ from typing import Any, Self, TypeVar
 
 T = TypeVar("T")
 
+LIST = Path(__file__).resolve().with_name("releases.txt")
+
 # Only a check that fails waits so long.
 DEADLINE_S = 120
 
@@ -23,6 +25,11 @@ ROTATION_LEVEL = 32
 
 class Mismatch(Exception):
     """The programs do not behave as the release did."""
+
+
+def releases() -> list[str]:
+    """The names of all releases, oldest first."""
+    return [line.split()[0] for line in LIST.read_text().splitlines() if line and not line.startswith("#")]
 
 
 def require(condition: object, message: str) -> None:
