@@ -83,6 +83,8 @@ fn is_about_to_be_named((is_named, stored_at, _): &Age, now: HubTime) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use loop_proto::content::ContentHash;
+
     use super::{super::*, *};
 
     fn upload(stored_at: u64, forum: Option<u32>) -> Upload {
