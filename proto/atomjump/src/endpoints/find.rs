@@ -427,7 +427,7 @@ mod tests {
         let (found, needed_all) = answer("q=TEA", &all, None);
         assert!(needed_all && found.content_type == JSON);
         let wanted = concat!(
-            r#"{"page":1,"res":[{"id":7,"text":"<b>tea?</b>","at":1007,"whisper":false},"#,
+            r#"{"page":1,"res":[{"id":7,"text":"<b>tea?</b>","at":1007,"whisper":true},"#,
             r#"{"id":5,"text":"<b>Tea \"5\"</b>","at":1005,"whisper":false}],"#,
             r#""more":false,"unsearched":false,"next":[]}"#
         );

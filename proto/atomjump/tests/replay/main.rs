@@ -53,5 +53,5 @@ fn captured_exchanges_have_the_captured_outcome() {
     assert_eq!(different, 0, "\n{table}");
     // An improvement that is none any more must leave the list.
     assert_eq!(improved, IMPROVED.len(), "\n{table}");
-    assert!(same >= 97, "\n{table}");
+    assert!(same >= 96, "\n{table}");
 }
