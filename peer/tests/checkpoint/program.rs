@@ -270,7 +270,7 @@ fn an_import_that_leaves_out_rows_in_another_character_set_has_an_exit_code_of_i
 fn a_dump_needs_its_time_zone_and_consent_to_its_warnings_and_an_export_needs_neither() {
     let dir = tempfile::tempdir().unwrap();
     let with_warning = "INSERT INTO tbl_user (int_user_id, var_of_a_plugin) VALUES (99, 'x');\n";
-    fs::write(dir.path().join("server.sql"), format!("{SERVER}\n{with_warning}")).unwrap();
+    fs::write(dir.path().join("server.sql"), format!("{with_warning}{SERVER}")).unwrap();
     let import = |flags: &[&str]| program(dir.path(), &[&["import", "server.sql"], flags].concat());
     for (flags, missing) in
         [(&["--accept-warnings"][..], "--time-zone"), (&["--time-zone", "UTC"], "--accept-warnings")]
