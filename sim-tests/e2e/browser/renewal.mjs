@@ -22,7 +22,10 @@ export default async (person) => {
   const [ann, bob, cai] = [await person('Ann'), await person('Bob'), await person('Cai')];
   for (const [someone, site] of [[ann, club], [bob, blog], [cai, desk]]) {
     await someone.visits(pageOf(site, someone.name));
-    await someone.opensChat();
+    await someone.page.locator('.opener').click();
+    someone.place = someone.page.frameLocator('iframe');
+    // An empty desk shows no list, but the page has signed on before it draws one.
+    await someone.place.locator('#messages > li').first().waitFor({ state: 'attached' });
     await someone.say(`Here is ${someone.name}`);
     await someone.sees(`Here is ${someone.name}`);
   }
