@@ -86,8 +86,8 @@ class Formats(unittest.TestCase):
         old_hub = run([programs / "loop-hub", "--node-id", "1", "--join-token", TOKEN, "--data-dir", hubs[0]])
         self.assertIn("loop-migrate", old_hub.stderr)
 
-        with LoneHub(self.work / "new").running() as hub:
-            migrate = [programs / "loop-migrate", "--hub", hub.ops, "--work-dir", self.work / "copies"]
+        with LoneHub(self.work / "new", "--admin-token", TOKEN).running() as hub:
+            migrate = [programs / "loop-migrate", "--hub", hub.ops, "--admin-token", TOKEN, "--work-dir", self.work / "copies"]
             self.assertIn("Name those of a majority", run([*migrate, hubs[0], peer]).stderr)
             self.assertIn("named twice", run([*migrate, hubs[0], hubs[0], peer]).stderr)
             copy = shutil.copytree(hubs[0], self.work / "copy-of-hub-1")
