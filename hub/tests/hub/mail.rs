@@ -11,7 +11,10 @@ use tokio::{
     time::timeout,
 };
 
-use crate::lone_hub::{LoneHub, Volunteer, WITHIN, eventually, exchange, free_port, get};
+use crate::{
+    health::ctl,
+    lone_hub::{LoneHub, Volunteer, WITHIN, eventually, exchange, free_port, get},
+};
 
 /// Where links in mails begin.
 const PUBLIC: &str = "https://chat.example";
@@ -166,6 +169,12 @@ async fn newcomer(hub: &LoneHub, name: &str, domain: &str) -> String {
     .await
 }
 
+/// A hub with a public address hosts only its operator's sites until they open it.
+async fn open_to_anybody(hub: &LoneHub) {
+    let (code, said) = ctl(hub, "site policy --enabled true --creators accounts --sites-only false").await;
+    assert_eq!(code, 0, "{said}");
+}
+
 /// The next mail to this address.
 async fn mail_to(address: &str, mails: &mut mpsc::UnboundedReceiver<String>) -> String {
     loop {
@@ -185,14 +194,10 @@ async fn whoever_confirms_an_address_at_the_domain_that_the_owner_has_named_may_
     let _volunteer = Volunteer::join(&hub, "team").await;
     hub.told(200).await;
 
-    // The forum is Ann's as soon as her message is in the log.
     let ann = newcomer(&hub, "ann", "example.org").await;
-    let hello =
-        format!("/index.php?action=ssshout&passcode=team&ses={ann}&cs=21633478&msg_id=1&message=hello");
-    let http = hub.http;
-    let opens = tokio::spawn(async move { get(http, &hello).await });
-    told(hub.http, &format!("/session?passcode=team&ses={ann}"), "\"owner\":true").await;
-    opens.abort();
+    open_to_anybody(&hub).await;
+    let claimed = ask_site(&hub, &ann, r#"{"forum": "team", "action": {"claim_forum": {}}}"#).await;
+    assert!(claimed.starts_with("HTTP/1.1 200"), "{claimed}");
     let form = format!("/confirm.php?passcode=team&ses={ann}&email-opt=ann%40example.org");
     told(hub.http, &format!("{form}&subscriberlimit=corp.example"), "LOGGED_IN").await;
 
@@ -231,6 +236,7 @@ async fn a_role_and_a_new_address_need_the_mail_of_that_address() {
     let server = tokio::spawn(take_mail(TcpListener::bind(smtp).await.unwrap(), tx));
     let hub = start(folder.path(), Some(smtp)).await;
     let ann = newcomer(&hub, "ann", "example.org").await;
+    open_to_anybody(&hub).await;
     let made = eventually(|| async {
         let made =
             ask_site(&hub, &ann, r#"{"action": {"create": {"name": "Tea", "origins": ["example.org"]}}}"#)
@@ -258,7 +264,7 @@ async fn a_role_and_a_new_address_need_the_mail_of_that_address() {
     );
 
     // The operator gives a confirmed account a site without a link.
-    let (code, made) = crate::health::ctl(&hub, "site create Coffee --owner bob@new.example").await;
+    let (code, made) = ctl(&hub, "site create Coffee --owner bob@new.example").await;
     assert!(code == 0 && made.contains("bob@new.example") && !made.contains("#join="), "{made}");
     hub.stop().await;
     server.abort();
