@@ -266,6 +266,8 @@ async fn a_pass_and_a_link_lead_back_until_a_logout() -> Result<()> {
         assert!(texts(browser, &shop.forum).await?.is_empty());
     }
     assert_eq!(shop.resume(&restarted, &pass).await?, 401);
+    // AtomJump's form begins an ended session again, under the same id.
+    ann.post(&shop.forum, "Hello").await?;
     let next = shop.ask(&ann, "The next person at this browser").await?;
     assert_eq!(shop.resume(&restarted, &pass).await?, 401);
     shop.owner.act(&shop.site, "", json!({"resolve_conversation": {"id": next["id"], "done": true}})).await?;
@@ -277,7 +279,7 @@ async fn a_pass_and_a_link_lead_back_until_a_logout() -> Result<()> {
 
     // Any page could frame this desk's chat.
     shop.owner.act(&shop.site, "", json!({"configure": {"name": "Tea"}})).await?;
-    shop.ask(&phone, "Hello").await?;
+    phone.post(&shop.forum, "Hello").await?;
     assert_eq!(shop.status(&phone).await?["desk"]["pass"], "");
     Ok(())
 }
