@@ -1,6 +1,7 @@
-"""Servers in use whose operators have chosen whose chats they host, and one whose operator has not.
+"""Public servers in use, whose operators have chosen whose chats they host.
 
-An upgrade must neither open a closed server, nor close one on which strangers have their chats.
+The record of 1.0.0 also has the server `unchosen`, which was open because its operator had made no choice. An upgrade must
+neither open a closed server, nor close one on which strangers have their chats.
 """
 
 import json
@@ -14,8 +15,8 @@ from visitor import Response, fetch
 
 RECORD = "hosting.tar.xz"
 PUBLIC_URL = "https://chat.example.org"
-# Each folder has the flags with which its server was started first.
-SERVERS = {"own-sites": "--serve own-sites", "anybody": "--serve anybody", "unchosen": ""}
+# Each of these values of `--serve` has a folder of its name.
+CHOICES = ["own-sites", "anybody"]
 # A proxy adds this, so the request does not count as one from the server's own machine.
 FORWARDED = {"x-forwarded-for": "203.0.113.7"}
 
@@ -24,8 +25,8 @@ def record(programs: Path, work: Path, out: Path) -> None:
     folder = work / "hosting"
     folder.mkdir()
     forums = {}
-    for name, flags in SERVERS.items():
-        with serve(programs, folder / name, flags, PUBLIC_URL) as server:
+    for name in CHOICES:
+        with serve(programs, folder / name, f"--serve {name}", PUBLIC_URL) as server:
             forums[name] = create_site_chat(server) if name == "own-sites" else "ajps_strangers"
             call(accounts.guest(server.url, "Early"), "POST messages", forum=forums[name], text="in use")
             if name == "own-sites":
@@ -36,8 +37,8 @@ def record(programs: Path, work: Path, out: Path) -> None:
 
 
 def create_site_chat(server: Server) -> str:
-    accounts.log_in(server.url, "Olga")
     created = json.loads(server.hubctl("--json", "site", "create", "Tea", "--owner", accounts.email("Olga")))
+    accounts.accept(accounts.log_in(server.url, "Olga"), created)
     return f"{created['id']}/chat"
 
 
@@ -67,10 +68,10 @@ def check(programs: Path, release: Path, work: Path) -> None:
     shutil.copytree(folder / "own-sites", folder / "own-sites-on-loopback")
 
     # No server gets `--serve` again. The second start shows that the first one has not changed its mind for later.
-    for name in SERVERS:
+    for name, forum in forums.items():
         for stranger in ["Sam", "Sue"]:
             with serve(programs, folder / name, public_url=PUBLIC_URL) as server:
-                check_server(server, forums[name], stranger, is_open=name != "own-sites")
+                check_server(server, forum, stranger, is_open=name != "own-sites")
 
     # A new server on loopback is open, so these two are closed only by the stored choice.
     with serve(programs, folder / "own-sites-on-loopback") as server:

@@ -1,6 +1,7 @@
-"""Rights that release 1.0.0 gave to a forum's first author, and to accounts whose addresses nobody has confirmed.
+"""Owners of forums outside sites, and a site's owner and moderator. Nobody has confirmed their addresses.
 
-Later releases give no new rights in these ways, but those who have one keep it.
+In the record of 1.0.0, the forums' owners are simply their first authors, and the moderator was named by her address. Later
+releases give no new rights in these ways, but those who have one keep it.
 """
 
 from functools import partial
@@ -28,12 +29,14 @@ def record(community: Community) -> dict[str, Any]:
     for name, forum in FIRST_AUTHORS.items():
         call(authors[name], "POST messages", forum=forum, name=name, text="first")
     authors["Lou"] = accounts.log_in(hub, "Lou")
+    for name, forum in FIRST_AUTHORS.items():
+        accounts.make_owner(community, authors[name], name, forum)
     call(accounts.guest(hub, "Gil"), "POST messages", forum=GUESTS_FORUM, name="Gil", text="first")
 
     owner = accounts.log_in(hub, SITE_OWNER)
-    accounts.log_in(hub, MODERATOR)
     site = act(owner, "", "create", name="Choir")["sites"][0]["id"]
-    act(owner, site, "add_moderator", email=accounts.email(MODERATOR))
+    token = act(owner, site, "invite_moderator")["token"]
+    act(accounts.log_in(hub, MODERATOR), site, "accept_invitation", token=token)
     staff = act(owner, site, "show")["sites"][0]["staff"]
     require([member["unconfirmed"] for member in staff] == [True, True], f"the staff is {staff}")
 
@@ -57,7 +60,7 @@ def owner_of(community: Community, forum: str) -> int | None:
 
 
 def check_guest_gains_nothing(community: Community) -> None:
-    """The release has noted Gil as the first author. That must not make him the owner when he signs up now."""
+    """Release 1.0.0 has noted Gil as the first author. That must not make him the owner when he signs up now."""
     gil = accounts.log_in(community.url(), "Gil")
     [first] = eventually(lambda: call(gil, f"GET messages?forum={GUESTS_FORUM}"))["messages"]
     require(first["author"]["id"] == accounts.user_id(gil), f"Gil's account is not the author of {first}")

@@ -81,7 +81,7 @@ class Conversation:
         self.ids: dict[str, int] = {}
 
     def begin(self) -> None:
-        """Writes those that the backup will have. The evicted forum must not exist yet, because its first author owns it."""
+        """Writes those that the backup will have."""
         ann, ben, cleo = (self.people[name] for name in PEOPLE)
 
         # An edit and a reaction each replace the row's ciphertext.
@@ -90,6 +90,7 @@ class Conversation:
         call(ben, f"PUT messages/{first}/reactions/%F0%9F%91%8D?forum={TO_BEN.forum}")
         self.ids[TO_BEN.text] = first
 
+        accounts.make_owner(self.community, ann, "Ann", TO_SUBSCRIBERS.forum)
         ann.call("confirm.php", TO_SUBSCRIBERS.forum, sub=TO_SUBSCRIBERS.forum, uid=user_id(ann))
         self.ids[TO_SUBSCRIBERS.text] = post(cleo, TO_SUBSCRIBERS, to_staff=True)
 
