@@ -66,7 +66,7 @@ const METHODS: &[(&str, Encode, &str, Effect)] = &[
     ("EventService/Follow",         encode::<v1::EventsRequest>,         r#"{"forum": "{forum}", "cursor": "0"}"#,                   TEXT),
     ("EventService/Poll",           encode::<v1::EventsRequest>,         r#"{"forum": "{forum}", "cursor": "0"}"#,                   TEXT),
     ("ForumService/Post",           encode::<v1::PostRequest>,           r#"{"forum": "{forum}", "text": "hi", "request_id": "1"}"#, Changes),
-    ("ForumService/Reply",          encode::<v1::ReplyRequest>,          r#"{"post": {"forum": "{forum}", "text": "hi", "request_id": "1"}, "reply_to": {id}}"#, Changes),
+    ("ForumService/Reply",          encode::<v1::ReplyRequest>,          r#"{"post": {"forum": "{forum}", "text": "hi", "request_id": "2"}, "reply_to": {id}}"#, Changes),
     ("ForumService/SendMessage",    encode::<v1::SendMessageRequest>,    r#"{"forum": "{forum}", "text": "hi"}"#,                    Changes),
     ("ForumService/SetTyping",      encode::<v1::SetTypingRequest>,      r#"{"forum": "{forum}"}"#,                                  Changes),
     ("ForumService/Edit",           encode::<v1::EditRequest>,           r#"{"forum": "{forum}", "id": {id}, "text": "hi"}"#,        Changes),
