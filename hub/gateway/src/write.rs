@@ -10,7 +10,6 @@ use loop_atomjump::{
     Revision,
     post::{Addressing, Post},
 };
-use loop_net::forwarded::authority;
 use loop_proto::{
     ids::{ForumKey, MessageId, RequestId},
     v1,
@@ -154,8 +153,7 @@ impl Write {
 
     /// Returns whether the write was made on a page of another website than this server.
     pub fn is_from_website(&self) -> bool {
-        let own_authority = authority(&self.client.base_url);
-        let is_other_page = |url: &str| !url.is_empty() && authority(url) != own_authority;
+        let is_other_page = |url: &str| !url.is_empty() && !is_below(url, &self.client.base_url);
         // AtomJump's script on a website names that website's owner, as `address:user`.
         let names_owner =
             |post: &Post| matches!(&post.addressing, Addressing::Verbatim { site, .. } if site.contains(':'));
@@ -168,6 +166,13 @@ impl Write {
     pub fn opens(&self) -> Option<&[u8]> {
         self.post().and(self.forum.name.as_deref())
     }
+}
+
+/// Returns whether a page is one of the server at `base_url`. A proxy may show the server in a folder of a website.
+fn is_below(page: &str, base_url: &str) -> bool {
+    let [page, base] = [page, base_url].map(|url| url.split_once("://").map_or(url, |(_, rest)| rest));
+    let base = base.strip_suffix("/api").unwrap_or(base);
+    page.strip_prefix(base).is_some_and(|rest| rest.is_empty() || rest.starts_with(['/', '?', '#']))
 }
 
 impl Target {
@@ -185,5 +190,25 @@ impl Target {
     /// Leads the write to the forum with this name instead.
     pub fn redirect(&mut self, name: &str) {
         *self = Self { general: self.general.clone(), ..Self::named(name) };
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_pages_in_the_servers_own_folder_are_its_own() {
+        for (page, base_url, expected) in [
+            ("https://chat.example/embed", "https://chat.example/api", true),
+            ("https://chat.example", "http://chat.example", true),
+            ("https://chat.example.evil/", "https://chat.example", false),
+            ("https://chat.example:8000/", "https://chat.example", false),
+            ("https://example.org/loop-server/embed", "https://example.org/loop-server", true),
+            ("https://example.org/blog/post", "https://example.org/loop-server", false),
+            ("about:blank", "https://chat.example", false),
+        ] {
+            assert_eq!(is_below(page, base_url), expected, "{page} on {base_url}");
+        }
     }
 }

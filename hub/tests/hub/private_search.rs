@@ -17,13 +17,11 @@ use serde_json::Value;
 
 use crate::{
     health::ctl,
-    lone_hub::{Answers, LoneHub, Volunteer, eventually},
-    search::{IMPORTED_USER, import_with, message},
+    lone_hub::{Answers, LoneHub, Volunteer, eventually, exchange},
+    search::{IMPORTED_LOGIN, IMPORTED_USER, import_with, message},
 };
 
 const IDS: Range<u32> = 3000..8400;
-/// The session of the private messages' author. Its first three letters make its address.
-const AUTHOR: &str = "abc";
 const STRANGER: &str = "xyz";
 
 #[derive(Default)]
@@ -97,6 +95,21 @@ async fn start(
     (hub, volunteer, replica)
 }
 
+/// Returns a session of the private messages' recipient.
+async fn log_in(hub: &LoneHub) -> String {
+    let (email, password) = IMPORTED_LOGIN;
+    let body = serde_json::json!({"email": email, "password": password}).to_string();
+    let request = format!(
+        "POST /api/v1/login HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\nloop-session: recipientsownsession\r\n\
+         content-length: {}\r\n\r\n{body}",
+        body.len()
+    );
+    let answer = exchange(hub.http, &request).await.unwrap();
+    let reply: Value = serde_json::from_str(answer.split_once("\r\n\r\n").unwrap().1).unwrap();
+    assert_eq!(reply["user_id"], IMPORTED_USER, "{answer}");
+    reply["session"].as_str().unwrap().to_owned()
+}
+
 /// The ids that a search finds, and whether it says that some may be missing.
 async fn search(hub: &LoneHub, session: &str, words: &str) -> (Vec<u64>, bool) {
     let page: Value = eventually(|| async {
@@ -134,23 +147,24 @@ async fn old_private_messages_are_found_and_their_words_reach_no_volunteer() {
     })
     .await;
 
-    assert_finds(&hub, AUTHOR, "secret", (vec![3003, 3001], true)).await;
-    assert_finds(&hub, AUTHOR, "recent", (vec![8399], true)).await;
-    assert_finds(&hub, AUTHOR, "public", (vec![3004, 3002], true)).await;
+    let reader = log_in(&hub).await;
+    assert_finds(&hub, &reader, "secret", (vec![3003, 3001], true)).await;
+    assert_finds(&hub, &reader, "recent", (vec![8399], true)).await;
+    assert_finds(&hub, &reader, "public", (vec![3004, 3002], true)).await;
     let was_asked = |word: &str| replica.lock().queries.contains(word);
     assert_eq!(["secret", "recent", "public"].map(was_asked), [false, false, true]);
 
     assert_eq!(ctl(&hub, "confine allow vera").await.0, 0);
-    assert_finds(&hub, AUTHOR, "rhubarb", (vec![3004, 3003, 3002, 3001], false)).await;
+    assert_finds(&hub, &reader, "rhubarb", (vec![3004, 3003, 3002, 3001], false)).await;
     assert_finds(&hub, STRANGER, "rhubarb", (vec![3004, 3002], false)).await;
     // The peer finds this word in each envelope.
-    assert_finds(&hub, AUTHOR, "crypt", (vec![], false)).await;
+    assert_finds(&hub, &reader, "crypt", (vec![], false)).await;
     let (_, evidence) = ctl(&hub, "evidence --json").await;
     assert!(!evidence.contains("proven"), "{evidence}");
 
     let other = replica.lock().rows[&3001].html.clone();
     replica.lock().rows.get_mut(&3003).unwrap().html = other;
-    assert_finds(&hub, AUTHOR, "secret", (vec![3001], true)).await;
+    assert_finds(&hub, &reader, "secret", (vec![3001], true)).await;
     hub.stop().await;
 }
 
@@ -158,14 +172,15 @@ async fn old_private_messages_are_found_and_their_words_reach_no_volunteer() {
 async fn a_search_that_cannot_read_all_private_messages_says_so() {
     let dir = tempfile::tempdir().unwrap();
     let (hub, _volunteer, replica) = start(dir.path(), |forum, id| private(message(forum, id))).await;
-    assert_finds(&hub, AUTHOR, "3001", (vec![], true)).await;
+    let reader = log_in(&hub).await;
+    assert_finds(&hub, &reader, "3001", (vec![], true)).await;
     assert!(!replica.lock().queries.contains("3001"), "it may be in a message that was not read");
     assert_eq!(ctl(&hub, "confine allow vera").await.0, 0);
 
-    assert_finds(&hub, AUTHOR, "3001", (vec![], true)).await;
+    assert_finds(&hub, &reader, "3001", (vec![], true)).await;
     // Nothing older could change a full page, although the search goes on for the next pages.
     let is_match = |id: &u32| !id.is_multiple_of(100) && id.to_string().contains("73");
     let newest = IDS.rev().filter(is_match).take(20).map(u64::from).collect();
-    assert_finds(&hub, AUTHOR, "coffee+73", (newest, false)).await;
+    assert_finds(&hub, &reader, "coffee+73", (newest, false)).await;
     hub.stop().await;
 }

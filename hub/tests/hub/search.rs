@@ -169,6 +169,8 @@ pub async fn import(hub: &LoneHub, forum: &str, ids: Range<u32>) {
 
 /// The only user whom imported messages may name.
 pub const IMPORTED_USER: u32 = 500;
+/// The address and the password of that user's account.
+pub const IMPORTED_LOGIN: (&str, &str) = ("ann@example.org", "open sesame");
 
 /// The same with the messages that `message` makes of a forum's id and their own.
 pub async fn import_with(
@@ -192,6 +194,13 @@ pub async fn import_with(
         message_last,
         user_first: IMPORTED_USER,
         user_last: IMPORTED_USER,
+    }));
+    let (email, password) = IMPORTED_LOGIN;
+    write(import_part::Kind::Account(v1::ImportAccount {
+        user_id: IMPORTED_USER,
+        email: email.to_owned(),
+        password_hash: loop_atomjump::options::atomjumps_hash(password),
+        ..Default::default()
     }));
     let key = ForumKey::of_name(forum.as_bytes()).0.to_vec();
     let row = Some(v1::ForumStored { id: 7, ..Default::default() });

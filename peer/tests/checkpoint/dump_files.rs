@@ -58,7 +58,7 @@ fn packed_and_split_dumps_give_the_same_rows() {
 #[test]
 fn a_dump_is_read_from_a_pipe() {
     let dir = dumps();
-    let command = "gzip <server.sql | \"$0\" --data-dir data import /dev/stdin --json";
+    let command = "gzip <server.sql | \"$0\" --data-dir data import /dev/stdin --time-zone UTC --json";
     let output =
         run(Command::new("sh").current_dir(&dir).args(["-c", command, env!("CARGO_BIN_EXE_loop-peer")]));
     let json: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();

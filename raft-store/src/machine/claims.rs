@@ -69,6 +69,19 @@ impl HubState {
                 && self.accounts.of_user(user).is_some()
         })
     }
+
+    /// Returns the subscribers who must leave when the operator takes a forum from its owner, because they would go on reading the
+    /// messages to its owners. These are the owner, and everybody whom an owner by a claim has let in.
+    pub fn subscribers_by_owner(&self, forum: ForumId) -> Vec<u32> {
+        let Some(forum) = self.forum(forum) else { return Vec::new() };
+        let is_by_owner = |user: &u32| forum.access.claim == Claim::Made || forum.access.owner == Some(*user);
+        forum
+            .subscribers()
+            .into_iter()
+            .flat_map(|all| all.user_ids.iter().copied())
+            .filter(is_by_owner)
+            .collect()
+    }
 }
 
 /// Takes forums from the guests who wrote first in them under the earlier rule. They would become owners by signing up.

@@ -306,7 +306,9 @@ fn set_peer_state(state: &mut HubState, peer: PeerId, to: PeerState, events: &mu
 
 fn set_owner(state: &mut HubState, forum: ForumId, owner: u32) {
     let held = state.forum(forum).map(|forum| forum.access.clone()).unwrap_or_default();
-    set_access(state, forum, Access { owner: Some(owner), ..held });
+    // Nobody can claim a forum that has an owner.
+    let claim = held.claim.after_write(None);
+    set_access(state, forum, Access { owner: Some(owner), claim, ..held });
 }
 
 /// Lets go of what has lapsed or is above the bounds.

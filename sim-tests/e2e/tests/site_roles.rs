@@ -160,7 +160,9 @@ async fn each_action_takes_its_role_in_this_very_site() -> Result<()> {
         ),
     ];
     // The first is tried last, below. The others are about the caller alone, and take no role in a site.
-    let others = "remove_site create list_sites block export_data erase_self accept_invitation change_address mark_read leave_address resume";
+    // `strangers.rs` tries who can claim a forum and set its password.
+    let others = "remove_site create list_sites block export_data erase_self accept_invitation change_address mark_read leave_address \
+                  resume claim_forum set_forum_password";
     let protocol = include_str!("../../../proto/loop/p2p/v1/sites.proto").lines().map(str::trim);
     let fields =
         protocol.skip_while(|line| *line != "oneof action {").skip(1).take_while(|line| *line != "}");

@@ -1,7 +1,10 @@
 //! Being first, or naming an address, grants nothing: a stranger acts before the rightful person at every step.
 
 use anyhow::{Context, Result};
-use loop_sim_tests::site::{PASSWORD, Person};
+use loop_sim_tests::{
+    installation::Installation,
+    site::{PASSWORD, Person},
+};
 use serde_json::{Value, json};
 
 use crate::{
@@ -124,6 +127,7 @@ async fn on_an_open_server_a_forum_is_owned_only_by_a_claim_and_a_site_keeps_to_
     first_visitors_of_websites_stay_visitors(&sam, &ann).await?;
     a_claimed_name_gets_no_messages_to_a_websites_team(&sam, &ann).await?;
     people_make_forums_of_their_own(&sam, &ann).await?;
+    a_claimant_reads_no_more_once_the_operator_names_an_owner(&hub, &sam, &ann).await?;
 
     let unknown = sam.api("POST messages", json!({"forum": "0123456789abcdef/chat", "text": MARKER})).await?;
     assert_eq!((unknown.status, &unknown.json()["code"]), (403, &json!("CLOSED")));
@@ -143,7 +147,7 @@ async fn on_an_open_server_a_forum_is_owned_only_by_a_claim_and_a_site_keeps_to_
     while sam.say(&format!("{site}/room-{opened}"), "Hello", &[]).await?.verdict() == "shown" {
         opened += 1;
     }
-    assert!((5..15).contains(&opened), "{opened}");
+    assert!((4..15).contains(&opened), "{opened}");
     ann.write(&format!("{site}/more-news"), "The team still can").await?;
     let other = ann.create_site(json!({})).await?;
     sam.write(&format!("{other}/article"), "And so can other sites").await.map(drop)
@@ -179,6 +183,25 @@ async fn a_claimed_name_gets_no_messages_to_a_websites_team(sam: &Person, ann: &
     let post = json!({"forum": "next-article", "text": "for Sam's team", "to_staff": true, "page_url": PAGE});
     assert_eq!(ann.api_with("POST messages", &[("loop-site", &site)], post.to_string()).await?.status, 201);
     Ok(())
+}
+
+async fn a_claimant_reads_no_more_once_the_operator_names_an_owner(
+    hub: &Installation,
+    sam: &Person,
+    ann: &Person,
+) -> Result<()> {
+    let forum = "anns-website";
+    sam.act("", forum, json!({"claim_forum": {}})).await?;
+    sam.form("confirm.php", &[("passcode", forum), ("sub", forum)], &[]).await?;
+    assert_eq!(sam.get("session", &[("passcode", forum)]).await?.json()["subscribed"], true);
+
+    let id = hub.done(&format!("forum show --name {forum}")).await?["id"].take();
+    ann.accept(&hub.done(&format!("forum owner f{id} {}", ann.email())).await?).await?;
+    let customer = Person::new(&hub.url, "Cleo", 4)?;
+    let comment = customer.write(forum, "Nice shop").await?;
+    write_to_team(&customer, forum, PAGE).await?;
+    assert_eq!(texts(ann, forum).await?.len(), 2);
+    assert_powerless(sam, forum, comment).await
 }
 
 async fn people_make_forums_of_their_own(sam: &Person, ann: &Person) -> Result<()> {

@@ -19,7 +19,10 @@ use super::{
     ownership::{log_in_first, needs_welcome, shown},
     staff::end_role,
 };
-use crate::calls::{Calls, not_changed};
+use crate::{
+    calls::{Calls, not_changed},
+    erasure::rows,
+};
 
 /// Serves `transfer`. The former owner's role ends at once, also if the new owner has still to accept.
 pub(super) async fn transfer(cx: &Context<'_>, email: &str) -> Reply {
@@ -70,6 +73,11 @@ async fn transfer_forum(cx: &Context<'_>, (id, key): (ForumId, ForumKey), email:
     let invitation = owner.invitation(cx, scope);
     if invitation.is_some() || !earlier.is_empty() {
         cx.change(scope, 0, invitation, earlier).await?;
+    }
+    if cx.read(|state| state.owner_of(scope)) != Some(owner.user) {
+        for user in cx.read(|state| state.subscribers_by_owner(id)) {
+            rows::unsubscribe(cx.calls, id, user).await.map_err(|error| not_changed(&error))?;
+        }
     }
     set_forum_owner(cx, id, owner.user).await?;
     Ok(owner.tell(cx, &key.to_hex(), v1::SiteReply::default()))

@@ -92,9 +92,11 @@ impl View for SiteView {
                     }
                 },
                 match policy.is_default {
-                    true => {
-                        ("chosen", "no, so local clients of a hub that is not public are exempt".to_owned())
-                    }
+                    true => (
+                        "chosen",
+                        "no: these are the defaults, which spare only local clients of a hub on loopback"
+                            .to_owned(),
+                    ),
                     false => ("chosen", "yes".to_owned()),
                 },
             ],

@@ -11,10 +11,9 @@ fn tell(story: &str) {
 
 #[test]
 fn unit_tests_of_the_chat_page_pass() {
-    for unit in [
-        "core", "failover", "answers", "host", "feed", "format", "notice", "sending", "sharing", "storage",
-        "widget",
-    ] {
+    for unit in
+        ["core", "failover", "answers", "host", "feed", "format", "sending", "sharing", "storage", "widget"]
+    {
         tell(&format!("chat/{unit}.test.mjs"));
     }
 }

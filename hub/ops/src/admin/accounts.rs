@@ -29,6 +29,11 @@ pub(super) async fn forum_owner(
         ));
     }
     if request.email.is_empty() {
+        for user_id in cx.log.read(|state| state.subscribers_by_owner(forum)) {
+            let end = v1::Subscribe { forum_id: forum.get(), user_id, active: false, ..Default::default() };
+            propose(cx, cx.log.new_request(), command::Body::Subscribe(end), Asked::Account, Some(forum))
+                .await?;
+        }
         let change = v1::ChangeForum { forum_id: forum.get(), owner: Some(0), ..Default::default() };
         propose(cx, cx.log.new_request(), command::Body::ChangeForum(change), Asked::Account, Some(forum))
             .await?;

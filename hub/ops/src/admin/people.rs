@@ -52,7 +52,7 @@ pub(super) async fn list(
     Ok(v1::ListAccountsReply { accounts: found.into_values().map(told).collect(), more })
 }
 
-/// Who may read a forum, and the account of its owner. Whoever has opened it and has none owns nothing yet.
+/// Returns who may read a forum, and the account of its owner. There is none until an invited owner has accepted.
 fn access(cx: &AdminContext, forum: ForumId) -> Option<(Access, Option<Account>)> {
     cx.log.read(|state| {
         let access = &state.forum(forum)?.access;

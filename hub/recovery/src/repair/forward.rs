@@ -21,7 +21,7 @@ use loop_proto::{
     v1::{self, command::Body, fact::Kind as Row},
 };
 use loop_raft_store::machine::{
-    Access, Forum, HubState, KnownMessages, level,
+    Access, Claim, Forum, HubState, KnownMessages, level,
     sites::{Entry, Kind, Value},
 };
 
@@ -314,23 +314,31 @@ impl Forward<'_> {
         }))?;
         let forum = self.state.forum_by_key(key).context("a forum that was opened is missing")?;
         let (forum_id, password) = (forum.get(), access.password.as_deref().map(str::to_owned));
-        self.apply(Body::ChangeForum(v1::ChangeForum {
-            forum_id,
-            owner: access.owner,
-            password,
-            ..Default::default()
-        }))?;
+        self.apply(Body::ChangeForum(v1::ChangeForum { forum_id, password, ..Default::default() }))?;
+        self.give_back(forum, key, &access)?;
         self.store(forum, vec![Row::ForumStored(v1::ForumStored { id: forum_id, ..row })])?;
         Ok(forum)
     }
 
     fn store(&mut self, forum: ForumId, rows: Vec<Row>) -> Result<()> {
-        let (forum_id, owner) = (forum.get(), self.state.forum(forum).and_then(|forum| forum.access.owner));
+        let before = self.state.forum(forum).map(|forum| (forum.key, forum.access.clone()));
         let rows = rows.into_iter().map(|row| v1::Fact { kind: Some(row) }).collect();
-        self.apply(Body::StoreRows(v1::StoreRows { forum_id, rows, newest_record: 0 }))
+        self.apply(Body::StoreRows(v1::StoreRows { forum_id: forum.get(), rows, newest_record: 0 }))
             .with_context(|| format!("cannot store rows of {forum}"))?;
         // Stored messages take a forum from its owner, as an import needs it.
-        self.apply(Body::ChangeForum(v1::ChangeForum { forum_id, owner, ..Default::default() }))
+        before.map_or(Ok(()), |(key, access)| self.give_back(forum, key, &access))
+    }
+
+    /// Gives a forum back to its owner. One who has claimed it must not pass for one whom the operator has named.
+    fn give_back(&mut self, forum: ForumId, key: ForumKey, access: &Access) -> Result<()> {
+        let change = v1::ChangeForum { forum_id: forum.get(), owner: access.owner, ..Default::default() };
+        self.apply(Body::ChangeForum(change))?;
+        if access.claim != Claim::Made {
+            return Ok(());
+        }
+        let claimed = v1::ForumDetails { key: key.0.to_vec().into(), is_claimed: true, ..Default::default() };
+        let details = v1::Details { forums: vec![claimed], ..Default::default() };
+        self.apply(v1::extension::Command::RestoreDetails(details).into_body())
     }
 
     /// Tells the state who has subscribed or left in the lost time.

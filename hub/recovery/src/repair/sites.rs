@@ -9,7 +9,7 @@ use loop_proto::{
     v1::{self, command::Body},
 };
 use loop_raft_store::machine::{
-    HubState, level,
+    Forum, HubState, level,
     sessions::PORTIONS,
     sites::{Entry, Key, Kind, Value},
 };
@@ -73,8 +73,12 @@ pub fn align(
         let sessions = v1::StoreSessions { sessions: vec![guest.clone()] };
         refused += usize::from(apply(state, Body::StoreSessions(sessions)).is_err());
     }
-    let heirs =
-        state.forums().filter_map(|forum| Some((forum.id.get(), *notes.heirs.get(&forum.key.to_hex())?)));
+    // Naming the same owner again would make a claim count as the operator's word.
+    let new_heir = |forum: &Forum| {
+        let heir = *notes.heirs.get(&forum.key.to_hex())?;
+        (forum.access.owner != Some(heir)).then_some((forum.id.get(), heir))
+    };
+    let heirs = state.forums().filter_map(new_heir);
     for (forum_id, owner) in heirs.collect::<Vec<_>>() {
         apply(
             state,
@@ -84,7 +88,13 @@ pub fn align(
     if refused > 0 {
         report.lost(format!("{refused} sites, bans or sessions, for which the server's bounds have no room"));
     }
-    let ownerless = state.sites().all().filter(|site| state.owner_of(*site).is_none()).count();
+    let has_lost_owner = |site: &Scope| {
+        let owner = state.sites().site(*site).map(|record| v1::StaffInvitation { user_id: record.owner });
+        let mut invitations = state.sites().of_kind(*site, Kind::Invitation);
+        let is_invited = invitations.any(|entry| Some(&entry.value) == owner.map(Value::Invitation).as_ref());
+        state.owner_of(*site).is_none() && !is_invited
+    };
+    let ownerless = state.sites().all().filter(has_lost_owner).count();
     if ownerless > 0 {
         report.lost(format!(
             "the accounts of the owners of {ownerless} sites. Restore a backup that has them. \

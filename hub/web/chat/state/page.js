@@ -81,7 +81,11 @@ if (page.isFramed) {
 }
 
 /** Returns whether the chat is shown by another website than this server. */
-export const isOnWebsite = () => !`${field('clientremoteurl').value || window.location.href}/`.startsWith(`${window.location.origin}/`);
+export function isOnWebsite() {
+  // A proxy may show this server in a folder of a website.
+  const folder = new URL('.', window.location.href).href.replace(/\/api\/$/, '/');
+  return !`${field('clientremoteurl').value || window.location.href}/`.startsWith(folder);
+}
 
 /**
  * The form's fields, some with other values.

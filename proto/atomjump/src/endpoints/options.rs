@@ -403,7 +403,7 @@ mod tests {
             Standing { user: Some(414), email: "ann@x.org".into(), is_owner: true, ..Default::default() };
         assert_eq!(
             text(ann.answer()),
-            r#"{"user":414,"email":"ann@x.org","name":"","owner":true,"protected":false,"granted":false,"subscribed":false,"may_subscribe":false,"must_confirm":false,"assisted":false,"may_assist":false,"read_only":false,"domain":""}"#
+            r#"{"user":414,"email":"ann@x.org","name":"","owner":true,"protected":false,"granted":false,"subscribed":false,"may_subscribe":false,"must_confirm":false,"assisted":false,"may_assist":false,"read_only":false,"may_claim":false,"domain":""}"#
         );
     }
 
