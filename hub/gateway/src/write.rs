@@ -10,6 +10,7 @@ use loop_atomjump::{
     Revision,
     post::{Addressing, Post},
 };
+use loop_net::forwarded::is_below;
 use loop_proto::{
     ids::{ForumKey, MessageId, RequestId},
     v1,
@@ -168,13 +169,6 @@ impl Write {
     }
 }
 
-/// Returns whether a page is one of the server at `base_url`. A proxy may show the server in a folder of a website.
-fn is_below(page: &str, base_url: &str) -> bool {
-    let [page, base] = [page, base_url].map(|url| url.split_once("://").map_or(url, |(_, rest)| rest));
-    let base = base.strip_suffix("/api").unwrap_or(base);
-    page.strip_prefix(base).is_some_and(|rest| rest.is_empty() || rest.starts_with(['/', '?', '#']))
-}
-
 impl Target {
     /// Makes the target with this name.
     pub fn named(name: &str) -> Self {
@@ -190,25 +184,5 @@ impl Target {
     /// Leads the write to the forum with this name instead.
     pub fn redirect(&mut self, name: &str) {
         *self = Self { general: self.general.clone(), ..Self::named(name) };
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_pages_in_the_servers_own_folder_are_its_own() {
-        for (page, base_url, expected) in [
-            ("https://chat.example/embed", "https://chat.example/api", true),
-            ("https://chat.example", "http://chat.example", true),
-            ("https://chat.example.evil/", "https://chat.example", false),
-            ("https://chat.example:8000/", "https://chat.example", false),
-            ("https://example.org/loop-server/embed", "https://example.org/loop-server", true),
-            ("https://example.org/blog/post", "https://example.org/loop-server", false),
-            ("about:blank", "https://chat.example", false),
-        ] {
-            assert_eq!(is_below(page, base_url), expected, "{page} on {base_url}");
-        }
     }
 }

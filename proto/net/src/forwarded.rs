@@ -35,6 +35,13 @@ pub fn authority(url: &str) -> Option<&str> {
     rest.split(['/', '?', '#']).next()
 }
 
+/// Returns whether a page is one of the server at `base_url`. A proxy may show the server in a folder of a website.
+pub fn is_below(page: &str, base_url: &str) -> bool {
+    let [page, base] = [page, base_url].map(|url| url.split_once("://").map_or(url, |(_, rest)| rest));
+    let base = base.strip_suffix("/api").unwrap_or(base);
+    page.strip_prefix(base).is_some_and(|rest| rest.is_empty() || rest.starts_with(['/', '?', '#']))
+}
+
 fn names_this_machine(host: &str) -> bool {
     is_this_machine(host) || host == "[::1]"
 }
@@ -162,6 +169,21 @@ fn list<'a>(headers: &'a HeaderMap, name: &str) -> impl Iterator<Item = Option<&
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_pages_in_the_servers_own_folder_are_its_own() {
+        for (page, base_url, expected) in [
+            ("https://chat.example/embed", "https://chat.example/api", true),
+            ("https://chat.example", "http://chat.example", true),
+            ("https://chat.example.evil/", "https://chat.example", false),
+            ("https://chat.example:8000/", "https://chat.example", false),
+            ("https://example.org/loop-server/embed", "https://example.org/loop-server", true),
+            ("https://example.org/blog/post", "https://example.org/loop-server", false),
+            ("about:blank", "https://chat.example", false),
+        ] {
+            assert_eq!(is_below(page, base_url), expected, "{page} on {base_url}");
+        }
+    }
 
     #[test]
     fn a_forwarded_request_is_not_from_this_machine() {

@@ -15,7 +15,6 @@ use super::{
     accounts::Account,
     aside::Kept,
     bounds::Bounds,
-    claims,
     clock::{self, ClockChange},
     content::ContentFile,
     edits, encryption,
@@ -29,6 +28,7 @@ use super::{
     mail::MailStep,
     old_plaintext::OldPlaintext,
     open_messages::Step,
+    owners,
     peers::{Peer, PeerState},
     proposals::ProposalOutcome,
     receipts::SeenAnswer,
@@ -375,7 +375,7 @@ fn raise_level(state: &mut HubState, to: u32, proposal: RequestId) {
     }
     if state.level < level::SAFE_DEFAULTS && to >= level::SAFE_DEFAULTS {
         state.is_open_since_upgrade = state.is_open_by_earlier_default();
-        claims::forget_guest_owners(state);
+        owners::forget_guest_owners(state);
         sign_on::begin(state);
     }
     state.level = to;

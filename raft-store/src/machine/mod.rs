@@ -53,6 +53,7 @@ mod old_plaintext;
 mod open_messages;
 mod outbox;
 mod overrule;
+mod owners;
 mod packed;
 pub mod peers;
 mod private_posts;

@@ -254,7 +254,7 @@ fn a_forum_can_be_closed_however_fast_others_write_in_it() {
 }
 
 #[test]
-fn a_forum_that_came_with_messages_belongs_to_nobody_who_writes_there_first() {
+fn a_forum_that_came_with_messages_belongs_to_nobody_who_claims_it() {
     let mut hubs = Hubs::new(Bounds::STANDARD);
     hubs.set_apart((2867, 2900), (414, 500)).unwrap();
     let (email, password) = (|| "ann@example.org".to_owned(), || "atomjump:hash".to_owned());
@@ -263,17 +263,20 @@ fn a_forum_that_came_with_messages_belongs_to_nobody_who_writes_there_first() {
     let session_id = "ann".to_owned();
     let log_in = v1::LogIn { session_id, email: email(), password: password(), ..Default::default() };
     hubs.run(Body::LogIn(log_in)).unwrap();
-    let open = v1::OpenForum { key: vec![8; 16].into(), replicas: vec![1], ..Default::default() };
-    hubs.run(Body::OpenForum(open)).unwrap();
+    for key in [8, 9] {
+        let key = vec![key; 16].into();
+        let open = v1::OpenForum { key, replicas: vec![1], is_claimable: true, ..Default::default() };
+        hubs.run(Body::OpenForum(open)).unwrap();
+    }
     let owner = |hubs: &Hubs, forum| hubs.state.forum(ForumId::new(forum).unwrap()).unwrap().access.owner;
 
-    hubs.store(178, vec![Row::MessageStored(message(2867, 415))]).unwrap();
-    for forum_id in [178, 179] {
-        let session_id = "ann".to_owned();
-        let append = v1::AppendTask { forum_id, session_id, creates_message: true, ..Default::default() };
-        hubs.run(Body::AppendTask(append)).unwrap();
+    let early = v1::MessageStored { forum_id: 180, ..message(2867, 415) };
+    hubs.store(180, vec![Row::MessageStored(early)]).unwrap();
+    for (forum_id, may_claim) in [(178, false), (179, true), (180, false)] {
+        let claim = v1::ChangeForum { forum_id, claimant: 414, ..Default::default() };
+        assert_eq!(hubs.run(Body::ChangeForum(claim)).is_ok(), may_claim, "{forum_id}");
     }
-    assert_eq!((owner(&hubs, 178), owner(&hubs, 179)), (None, Some(414)));
+    assert_eq!(owner(&hubs, 179), Some(414));
     let late = v1::MessageStored { forum_id: 179, ..message(2868, 415) };
     hubs.store(179, vec![Row::MessageStored(late)]).unwrap();
     assert_eq!(owner(&hubs, 179), None, "she was faster than what was on its way");

@@ -199,7 +199,7 @@ def commands(server: Server) -> Iterator[Any]:
 
 
 def logged_writes(server: Server) -> list[dict[str, Any]]:
-    """Describes each write in the log. The random name of a site's forum is replaced, and so is a fingerprint, which covers that name."""
+    """Describes each write in the log. It replaces the random name of a site's forum, and a fingerprint that covers it."""
     writes = {}
     site_forums: list[str] = []
     for command in commands(server):
