@@ -11,8 +11,7 @@ export default async (person, { email }) => {
   await home.say('from home');
   await home.sees('from home');
   await home.logIn(email('ann'), PASSWORD);
-  await home.place.locator('#settings-open').click();
-  await home.place.locator('#forum-form').waitFor(); // she had no account yet when she opened the forum, and owns it
+  await home.claimsForum(); // She had no account yet when she wrote there.
   await home.page.goto('about:blank');
 
   await away.open(2);

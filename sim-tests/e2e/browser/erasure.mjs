@@ -36,6 +36,7 @@ export default async (person, { email }) => {
   await ann.say('words of Ann');
   await ann.sees('words of Ann');
   await ann.logIn(email('ann'), 'a long password of hers');
+  await ann.claimsForum();
   await ben.open(2);
   await ben.say('an insult');
   await ben.say('words of Ben');

@@ -1,4 +1,4 @@
-// Ann opens a forum while she is logged in, so it is hers, and gives it a title and a password. Ben reads it when he knows the password;
+// Ann opens a forum, and makes it hers by giving it a title and a password. Ben reads it when he knows the password;
 // she needs none until she logs out.
 import assert from 'node:assert/strict';
 

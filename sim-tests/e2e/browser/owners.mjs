@@ -1,4 +1,4 @@
-// Ann opens a forum, subscribes to it, and so reads what visitors write to the forum's owners. Cleo, another visitor, does not, until Ann
+// Ann claims a forum, subscribes to it, and so reads what visitors write to the forum's owners. Cleo, another visitor, does not, until Ann
 // lets her. Ann deletes what does not belong there, and ends the discussion.
 import assert from 'node:assert/strict';
 import { downloaded } from './downloads.mjs';
@@ -11,6 +11,7 @@ export default async (person, { email }) => {
   await ann.logIn(email('ann'), 'a long password of hers');
   await ann.say('welcome');
   await ann.sees('welcome');
+  await ann.claimsForum();
   await ann.place.locator('#settings-open').click();
   await ann.place.locator('#subscribe').click();
   await ann.place.locator('#settings-said').filter({ hasText: 'subscribed' }).waitFor();

@@ -191,6 +191,16 @@ export class Person {
     await this.place.locator('#settings-close').click();
   }
 
+  /** Becomes the owner of a forum in which nobody else has written. */
+  async claimsForum() {
+    await this.place.locator('#settings-open').click();
+    await this.place.locator('#claim-hint').waitFor();
+    await this.place.locator('#forum-form [type=submit]').click();
+    await this.place.locator('#retention').waitFor();
+    await this.place.locator('#claim-hint').waitFor({ state: 'hidden' });
+    await this.place.locator('#settings-close').click();
+  }
+
   /** Gives themselves a name. */
   async isCalled(name) {
     await this.place.locator('#settings-open').click();

@@ -62,7 +62,10 @@ async fn alerts_are_silent_while_all_is_well_and_each_fault_is_shown_by_its_own(
     let mut settings = NamedTempFile::new()?;
     let mail_server = TcpListener::bind("127.0.0.1:0").await?;
     writeln!(settings, "smtp-url = \"smtp://{}\"", mail_server.local_addr()?)?;
-    writeln!(settings, "mail-from = \"chat@example.org\"\npublic-url = \"https://chat.example\"")?;
+    writeln!(
+        settings,
+        "mail-from = \"chat@example.org\"\npublic-url = \"https://chat.example\"\nserve = \"anybody\""
+    )?;
     tokio::spawn(refuse_mail(mail_server));
     let mut system = System::start_with(|config| {
         let file = settings.path().display().to_string();

@@ -176,6 +176,7 @@ async fn a_claimed_name_gets_no_messages_to_a_websites_team(sam: &Person, ann: &
     for page in [PAGE, ""] {
         assert_eq!(write_to_team(ann, "next-article", page).await?["code"], "NOT_THE_TEAM");
     }
+    assert!(write_to_team(ann, "next-article", &ann.hub).await?["id"].is_number(), "on the hub's own page");
     let site = sam.create_site(json!({})).await?;
     sam.act(&site, "next-article", json!({"add_forum": {}})).await?;
     assert_eq!(write_to_team(ann, "next-article", PAGE).await?["code"], "NOT_THE_TEAM");

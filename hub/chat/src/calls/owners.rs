@@ -26,13 +26,14 @@ pub(super) fn owner_of(state: &HubState, forum: ForumId) -> Option<u32> {
     forum.access.owner.filter(|owner| state.accounts().of_user(*owner).is_some())
 }
 
-/// Returns whether a forum's owner must not be taken for "the team" by somebody who writes there.
+/// Returns whether a forum's owner may be a stranger to the team that a post is meant for.
 ///
-/// Anybody can claim an unused name, also one that a website is about to show. Whoever has got the forum's password knows its owner,
-/// unless a website has sent them there.
-pub(super) fn may_be_stranger(state: &HubState, forum: ForumId, is_from_website: bool) -> bool {
+/// Anybody can claim an unused name, also one that a website is about to show. The writer means that owner only if they are on one of
+/// this server's own pages, or are a program that has been given the forum's password.
+fn may_be_stranger(state: &HubState, forum: ForumId, write: &Write) -> bool {
+    let names_page = write.page_url.as_deref().is_some_and(|url| !url.is_empty());
     let claimed = state.forum(forum).filter(|forum| forum.access.claim == Claim::Made);
-    claimed.is_some_and(|forum| is_from_website || !forum.is_private())
+    claimed.is_some_and(|forum| write.is_from_website() || !(names_page || forum.is_private()))
 }
 
 fn detour(state: &HubState, id: ForumId) -> Option<Detour> {
@@ -51,9 +52,7 @@ impl Calls {
         let is_to_owners = write.post().is_some_and(|post| post.recipient == Recipient::Staff);
         let Some(forum) = is_to_owners.then(|| self.target_of(write)).flatten() else { return Ok(()) };
         // The owner may have moved the forum into a site. A page that names that site vouches for its team.
-        if write.client.stated_site.is_none()
-            && self.log.read(|state| may_be_stranger(state, forum, write.is_from_website()))
-        {
+        if write.client.stated_site.is_none() && self.log.read(|state| may_be_stranger(state, forum, write)) {
             return Err(Denial::NotTheTeam.into());
         }
         if self.log.read(|state| detour(state, forum)).is_none() {

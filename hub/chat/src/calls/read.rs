@@ -12,7 +12,6 @@ use loop_proto::{
     ids::{ForumId, MessageId},
     v1,
 };
-use loop_raft_store::machine::HubState;
 use tokio::time::Instant;
 
 use super::owners;
@@ -111,10 +110,8 @@ impl Calls {
             // A desk's page has no forum, and its visitors must not meet.
             let is_assisted = self.log.read(|state| self.assisted_forums.has(state, forum));
             asked.set_assisted(is_assisted && call.forum.is_some());
-            let has_team = |state: &HubState, forum| {
-                owners::owner_of(state, forum).is_some() && !owners::may_be_stranger(state, forum, false)
-            };
-            let has_owner = forum.is_some_and(|forum| self.log.read(|state| has_team(state, forum)));
+            let has_owner =
+                forum.is_some_and(|forum| self.log.read(|state| owners::owner_of(state, forum).is_some()));
             asked.set_has_owner(has_owner);
         }
         let asked = &*asked;

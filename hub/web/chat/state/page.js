@@ -80,12 +80,11 @@ if (page.isFramed) {
   field('clientremoteurl').value ||= 'about:blank';
 }
 
+/** This is the URL below which this server's own pages are. A proxy may show them in a folder of a website. */
+const ownFolder = () => new URL('.', window.location.href).href.replace(/\/api\/$/, '/');
+
 /** Returns whether the chat is shown by another website than this server. */
-export function isOnWebsite() {
-  // A proxy may show this server in a folder of a website.
-  const folder = new URL('.', window.location.href).href.replace(/\/api\/$/, '/');
-  return !`${field('clientremoteurl').value || window.location.href}/`.startsWith(folder);
-}
+export const isOnWebsite = () => !`${field('clientremoteurl').value || window.location.href}/`.startsWith(ownFolder());
 
 /**
  * The form's fields, some with other values.
@@ -93,7 +92,12 @@ export function isOnWebsite() {
  * @returns {[string, string][]}
  */
 export function formFields(values) {
+  /** @type {Record<string, unknown>} */
   const all = { ...Object.fromEntries(new FormData(form)), whisper_site: page.site || 'site', lang: page.language, ...values };
+  // An owner by a claim gets a message to the owners only if it says that it was written on this server's own page.
+  if (all.whisper_to === all.whisper_site) {
+    all.clientremoteurl ||= ownFolder();
+  }
   return Object.entries(all).map(([name, value]) => [name, String(value)]);
 }
 

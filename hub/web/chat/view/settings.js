@@ -174,6 +174,8 @@ async function saveForum() {
   report(error);
   readers.value = '';
   if (!error) {
+    // Saving may have made the visitor the owner.
+    showRetention();
     showTitle(typedTitle || page.title);
     domain.value = domain.defaultValue;
     title.value = title.defaultValue = page.title;
