@@ -58,6 +58,7 @@ def write_forum(system: LocalSystem) -> None:
     ann.post(FORUM, MESSAGE)
     ann.post(FORUM, EMOJI_MESSAGE)
     ann.log_in(FORUM, EMAIL, "a long password")
+    ann.call("confirm.php", FORUM, "POST", claimforum="on")
 
 
 def read_over_http(guides: Guides, shell: Shell) -> None:

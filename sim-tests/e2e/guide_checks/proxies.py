@@ -30,7 +30,7 @@ def serve_through_proxies(guides: Guides, shell: Shell) -> None:
     _, open_files_max = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (open_files_max, open_files_max))
     # Browsers that share files open a WebSocket, also in the folder of a site.
-    LocalSystem(shell, 'LOOP_HUB_ASSIST=true make run DEMO=no ARGS="--hubs 1 --peers 1"')
+    LocalSystem(shell, 'LOOP_HUB_ASSIST=true LOOP_HUB_SERVE=anybody make run DEMO=no ARGS="--hubs 1 --peers 1"')
     shell.run(
         "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=localhost"
         " -addext subjectAltName=DNS:localhost -keyout privkey.pem -out fullchain.pem"

@@ -136,6 +136,7 @@ impl History {
         history.images.push(share(&hub.url, &Visitor::arrive(&hub.url, "ajps_images").await?, 1).await?);
         history.protect(PROTECTED[0]).await?;
         post(&history.owner, PROTECTED[1], "once public").await?;
+        history.owner.claim(PROTECTED[1]).await?;
         hub.done(&format!("backup {}", backup.display())).await?;
 
         hub.done(&format!("erase message {deleted} --name {TEA} --yes")).await?;

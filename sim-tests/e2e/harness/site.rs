@@ -284,6 +284,11 @@ impl Person {
         Ok(answer.json())
     }
 
+    /// Becomes the owner of a forum outside sites in which nobody else has written.
+    pub async fn claim(&self, forum: &str) -> Result<()> {
+        self.act("", forum, json!({"claim_forum": {}})).await.map(drop)
+    }
+
     /// Makes a site with these settings, and returns its id.
     pub async fn create_site(&self, mut settings: Value) -> Result<String> {
         let made = self.act("", "", json!({"create": {"name": "Tea"}})).await?;

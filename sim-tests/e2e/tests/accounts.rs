@@ -48,6 +48,18 @@ pub async fn says(hub: &str, visitor: &Visitor, fields: &[(&str, &str)]) -> Resu
     Ok(becomes(hub, visitor, fields).await?.0)
 }
 
+/// Makes somebody the owner of the forum in which only they have written.
+async fn claims(hub: &str, visitor: &Visitor) -> Result<()> {
+    says(hub, visitor, &[("claimforum", "on")]).await.map(drop)
+}
+
+/// Returns the word with which a change of the forum is refused.
+async fn is_refused(hub: &str, visitor: &Visitor, fields: &[(&str, &str)]) -> Result<String> {
+    let answer = form(hub, visitor, HOME, fields).await?;
+    ensure!(answer.status() == 403, "{answer:?}");
+    Ok(answer.text().await?.trim_matches(['(', '"', ')']).to_owned())
+}
+
 async fn standing(hub: &str, visitor: &Visitor) -> Result<Value> {
     let named = query(&[("ses", visitor.session()), ("passcode", visitor.forum())]);
     let answer = client(WITHIN).get(format!("{hub}/api/session?{named}")).send().await?;
@@ -60,12 +72,14 @@ pub async fn people_log_in_everywhere(system: &System) -> Result<()> {
     let address = format!("{}@example.org", unique("ann"));
     let log_in = [("email-opt", address.as_str()), ("pd", "correct horse"), ("email_modified", "false")];
 
-    // An account, and the forum that is opened with it.
+    // An account, and the forum that is claimed with it.
     let stranger = Visitor::arrive(&first, &forum).await?;
     // A new group allows it as soon as its hubs know of one another that all of them can.
     let (made, ann) = eventually("an account", WITHIN, || becomes(&first, &stranger, &log_in)).await;
     let user = made.strip_prefix("NEW_USER,").context("a new account")?.to_owned();
     ann.commit(&second, &Commit::new(1, "mine")).await?;
+    assert_eq!(standing(&third, &ann).await?["owner"], false, "writing first grants nothing");
+    claims(&first, &ann).await?;
     let known = standing(&third, &ann).await?;
     assert_eq!((&known["email"], &known["owner"]), (&Value::from(address.clone()), &Value::from(true)));
     // Whoever else knew the session that she came with has nothing of it.
@@ -95,7 +109,7 @@ pub async fn people_log_in_everywhere(system: &System) -> Result<()> {
     }
     assert_eq!(sid(&eve.commit(&first, &Commit::new(1, "let me in")).await?), None);
     assert_eq!(says(&first, &eve, &[("forumpasscheck", "open")]).await?, "FORUM_INCORRECT_PASS");
-    assert_eq!(says(&first, &eve, &[("setforumpassword", "-")]).await?, "FORUM_INCORRECT_PASS,RELOAD");
+    assert_eq!(is_refused(&first, &eve, &[("setforumpassword", "-")]).await?, "FORUM_INCORRECT_PASS,RELOAD");
     let (told, eve) = becomes(&first, &eve, &[("forumpasscheck", "sesame")]).await?;
     assert_eq!(told, "FORUM_LOGGED_IN,RELOAD");
     // Only she is told whose people may subscribe.
@@ -168,9 +182,10 @@ pub async fn an_owner_mistypes_her_password(system: &System) -> Result<()> {
     let (made, ann) = eventually("an account", WITHIN, || becomes(&first, &ann, &log_in)).await;
     assert!(made.starts_with("NEW_USER,"), "{made}");
     ann.commit(&first, &Commit::new(1, "mine")).await?;
+    claims(&first, &ann).await?;
 
     let mistyped = [log_in[0], ("pd", "corect horse"), ("setforumpassword", "sesame")];
-    assert_eq!(says(&second, &ann, &mistyped).await?, "INCORRECT_PASS");
+    assert_eq!(is_refused(&second, &ann, &mistyped).await?, "INCORRECT_PASS");
     assert_eq!(standing(&first, &ann).await?["protected"], false);
 
     // Subscribers read what is written to the owners: an invented address is not enough.
@@ -216,10 +231,11 @@ pub async fn an_owner_lets_strangers_only_read(system: &System) -> Result<()> {
     let (_, ann) = eventually("an account", WITHIN, || becomes(&first, &stranger, &log_in)).await;
     let eve = Visitor::arrive(&second, &forum).await?;
     ann.commit(&first, &Commit::new(1, "news")).await?;
+    claims(&first, &ann).await?;
     assert!(sid(&eve.commit(&second, &Commit::new(1, "no news")).await?).is_some());
 
     // Nobody else says so.
-    says(&second, &eve, &[("setforumreadonly", "on")]).await?;
+    assert_eq!(is_refused(&second, &eve, &[("setforumreadonly", "on")]).await?, "FAILURE");
     assert_eq!(standing(&third, &eve).await?["read_only"], false);
     let told = says(&second, &ann, &[log_in[0], ("setforumreadonly", "on")]).await?;
     assert!(told.starts_with("LOGGED_IN,"), "{told}");
@@ -243,6 +259,7 @@ pub async fn a_deleted_account_leaves_its_messages(system: &System) -> Result<()
     let stranger = Visitor::arrive(&first, &forum).await?;
     let (made, ann) = eventually("an account", WITHIN, || becomes(&first, &stranger, &log_in)).await;
     ann.commit(&first, &Commit::new(1, "I was here")).await?;
+    claims(&first, &ann).await?;
 
     let remove = format!("account remove {address}");
     let unsure = ask(system, 1, &remove).await?;
@@ -308,7 +325,7 @@ fn dump(forum: &str, address: &str) -> String {
 async fn imported(system: &System, dump: &str) -> Result<Value> {
     let folder = tempfile::tempdir()?;
     std::fs::write(folder.path().join("server.sql"), dump)?;
-    for line in ["import server.sql", "export --for-hubs moving.loop"] {
+    for line in ["import server.sql --time-zone UTC --accept-warnings", "export --for-hubs moving.loop"] {
         let mut peer = Command::new(binary("loop-peer"));
         peer.current_dir(folder.path()).args(line.split(' ')).args(["--data-dir", "data"]);
         let output = peer.output().await?;

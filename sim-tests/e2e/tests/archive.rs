@@ -200,7 +200,8 @@ async fn one_peer_that_can_read_nothing_brings_everything_back() -> Result<()> {
     );
     assert_eq!(client(PATIENCE).get(link).send().await?.status(), 200);
     assert_eq!(fs::read_to_string(hub.data_dir().join("admin-token"))?, token);
-    bot.write(&chat, "beep").await?;
+    let visitor = conversations(&owner, &desk).await?[0]["user_id"].take();
+    bot.call("POST messages", json!({"forum": chat, "text": "beep", "to": visitor})).await?;
     hub.done("check").await?;
     hub.done("archive wait").await?;
 

@@ -134,7 +134,7 @@ async fn confining_later_moves_the_copies_and_volunteers_scrub_theirs() -> Resul
     let forum = format!("{site}/chat");
     let in_site = show(&owner, &forum, 1, json!({})).await?;
     let locked = show(&owner, "locked", 2, json!({})).await?;
-    owner.act("", "locked", json!({"claim_forum": {}})).await?;
+    owner.claim("locked").await?;
     let public = show(&owner, "open", 3, json!({})).await?;
     // Encryption alone could make a text vanish, but not its author's name.
     let guest = Person::new(&hub.url, "author4zq", 2)?;

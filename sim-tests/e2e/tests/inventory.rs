@@ -124,7 +124,9 @@ async fn a_removed_site_ends_its_sessions_of_single_sign_on() -> Result<()> {
     reply["session"].as_str().context("no session")?.clone_into(&mut sam.session);
     let user = sam.user().await?;
     site.act(json!({"remove_site": {}})).await?;
-    sam.write("elsewhere", "who am I?").await?;
+    let refused = sam.api("POST messages", json!({"forum": "elsewhere", "text": "who am I?"})).await?;
+    assert_eq!(refused.json()["code"], "SESSION_ENDED");
+    sam.post("elsewhere", "who am I?").await?;
     assert_ne!(sam.user().await?, user);
     Ok(())
 }

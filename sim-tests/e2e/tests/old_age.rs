@@ -32,7 +32,7 @@ async fn import_forum(hub: &Installation) -> Result<()> {
     );
     let folder = tempfile::tempdir()?;
     std::fs::write(folder.path().join("server.sql"), dump)?;
-    for line in ["import server.sql", "export --for-hubs moving.loop"] {
+    for line in ["import server.sql --time-zone UTC --accept-warnings", "export --for-hubs moving.loop"] {
         let mut peer = Command::new(binary("loop-peer"));
         peer.current_dir(folder.path()).args(line.split(' ')).args(["--data-dir", "data"]);
         let output = peer.output().await?;

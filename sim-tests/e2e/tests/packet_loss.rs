@@ -135,7 +135,7 @@ impl Deployment {
             let arguments = format!(
                 "--node-id {id} --bootstrap --cluster {cluster} --http-listen {http} --ops-listen {ops} \
                  --grpc-listen {grpc} --session-messages-per-min 0 --address-messages-per-min 0 \
-                 --insecure-plaintext"
+                 --insecure-plaintext --serve anybody"
             );
             hub.args(arguments.split(' ')).envs([
                 ("LOOP_HUB_JOIN_TOKEN", JOIN_TOKEN),

@@ -162,7 +162,9 @@ async fn a_new_server_honours_links_and_follows_a_later_backup_or_refuses_it() -
     }
     phone.act("", &chat, json!({"resume": {"token": link_in(&mail, "resume=")?.rsplit('=').next()}})).await?;
     assert!(sees(&phone, &chat, "an answer").await?);
-    bot.at(&new.url).write(&chat, "beep").await?;
+    bot.at(&new.url)
+        .call("POST messages", json!({"forum": chat, "to": owner.user().await?, "text": "beep"}))
+        .await?;
 
     assert_exit(&new, &format!("restore {tuesday}"), 0, "1 guests' addresses").await?;
     assert_eq!(conversations(&owner, &desk).await?[0]["gets_mail"], false);

@@ -66,6 +66,7 @@ async fn visitors_wait_for_the_restore_and_are_the_same_people_afterwards() -> R
     ben.post("ajps_closed", "takes the first ids").await?;
     old.done("forum close f178 --yes").await?;
     owner.post(FORUM, "welcome").await?;
+    owner.claim(FORUM).await?;
     let typo = ben.post(FORUM, "a typo").await?;
     troll.post(FORUM, "spam").await?;
     ben.say(FORUM, "to the troll", &[("whisper_to", &format!("192.1.2.3:{}", troll.user().await?))]).await?;
@@ -159,6 +160,9 @@ async fn a_later_backup_adds_its_messages_behind_its_password() -> Result<()> {
     let (owner, ben) = (Person::with_account(&old.url, "Olga", 1).await?, Person::new(&old.url, "Ben", 2)?);
     owner.post("ajps_club", "public words").await?;
     owner.post(FORUM, "on monday").await?;
+    for forum in ["ajps_club", FORUM] {
+        owner.claim(forum).await?;
+    }
     let regretted = ben.post(FORUM, "regretted").await?;
     let monday = back_up(&old, folder.path(), "monday").await?;
     configure(&owner, "ajps_club", ("setforumpassword", "open sesame")).await?;
@@ -252,11 +256,13 @@ async fn its_own_backup_brings_back_a_closed_forum_and_undoes_no_decision() -> R
         (Person::with_account(&hub.url, "Olga", 1).await?, Person::new(&hub.url, "Troll", 2)?);
     for forum in [FORUM, "ajps_closed"] {
         owner.post(forum, "welcome").await?;
+        owner.claim(forum).await?;
         troll.post(forum, "spam").await?;
         owner.act("", forum, json!({"ban": {"user_id": troll.user().await?}})).await?;
     }
     let site = owner.create_site(json!({})).await?;
     owner.post("ajps_left", "welcome").await?;
+    owner.claim("ajps_left").await?;
     owner.act(&site, "ajps_left", json!({"add_forum": {}})).await?;
     let backup = back_up(&hub, folder.path(), "backup").await?;
     owner.act(&site, "ajps_left", json!({"remove_forum": {}})).await?;
@@ -283,6 +289,7 @@ async fn early_visitors_cost_no_history_and_gain_none() -> Result<()> {
     let (owner, ben) = (Person::with_account(&old.url, "Olga", 1).await?, Person::new(&old.url, "Ben", 2)?);
     for forum in [FORUM, "ajps_claimed", "ajps_locked"] {
         owner.post(forum, "true words").await?;
+        owner.claim(forum).await?;
     }
     ben.say("ajps_claimed", "for olga", &[("whisper_to", &format!("192.1.2.3:{}", owner.user().await?))])
         .await?;
@@ -295,11 +302,13 @@ async fn early_visitors_cost_no_history_and_gain_none() -> Result<()> {
     let (ben, stranger) = (ben.at(&new.url), Person::with_account(&new.url, "Eve", 3).await?);
     let squatter = Person::with_account(&new.url, "Olga", 4).await?;
     squatter.post(FORUM, "mine").await?;
+    squatter.claim(FORUM).await?;
     squatter.create_site(json!({})).await?;
     ben.post(FORUM, "is the chat down?").await?;
     let early_user = ben.user().await?;
     for forum in ["ajps_claimed", "ajps_locked"] {
         stranger.post(forum, "mine").await?;
+        stranger.claim(forum).await?;
     }
     configure(&stranger, "ajps_locked", ("setforumpassword", "hers alone")).await?;
     assert_exit(&new, &format!("restore {backup}"), 1, "`hubctl forum close f180`").await?;

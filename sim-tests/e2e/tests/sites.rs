@@ -260,6 +260,7 @@ async fn site_survives_a_restart_and_a_restore_under_other_ids() -> Result<()> {
         Person::new(&hub.url, "Troll", 3)?,
     );
     let pinned = ann.post("older", "welcome").await?;
+    ann.claim("older").await?;
     troll.post("older", "spam").await?;
     ann.act(
         "",

@@ -18,7 +18,7 @@ pub async fn subscribe_quietly(person: &Person, forum: &str) -> Result<()> {
     let user = person.user().await?;
     let note = json!({"forum": forum, "text": "a note", "to": user});
     eventually("a peer", PATIENCE, || person.call("POST messages", &note)).await;
-    person.act("", forum, json!({"claim_forum": {}})).await?;
+    person.claim(forum).await?;
     person.get("confirm.php", &[("sub", forum), ("uid", &user.to_string())]).await.map(drop)
 }
 
