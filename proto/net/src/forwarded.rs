@@ -43,7 +43,9 @@ pub fn is_below(page: &str, base_url: &str) -> bool {
 }
 
 fn names_this_machine(host: &str) -> bool {
-    is_this_machine(host) || host == "[::1]"
+    // AtomJump's sample URLs name its own hosts. A browser cannot come through a tunnel by these.
+    let name = host.split(':').next().unwrap_or_default();
+    is_this_machine(host) || host == "[::1]" || name == "atomjump.com" || name.ends_with(".atomjump.com")
 }
 
 fn is_set_by_proxies(name: &HeaderName) -> bool {
@@ -191,7 +193,7 @@ mod tests {
             let request = Request::builder().version(version).extension(CameFrom(connected.parse().unwrap()));
             is_from_this_machine(&request.header(name, value).body(()).unwrap())
         };
-        for host in ["127.0.0.1:8080", "localhost", "[::1]:8080", "[::1]"] {
+        for host in ["127.0.0.1:8080", "localhost", "[::1]:8080", "[::1]", "fast.atomjump.com"] {
             assert!(is_local("127.0.0.1:5000", Version::HTTP_11, ("host", host)), "{host}");
             assert!(!is_local("192.0.2.1:5000", Version::HTTP_11, ("host", host)), "{host}");
         }

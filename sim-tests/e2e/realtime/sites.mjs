@@ -121,7 +121,7 @@ async function apart() {
   const shared = open.socket.io.socket('/site', { auth: { site: tea.id, token: tokenOf(tea, 'Ann') } }).connect();
   assert.equal((await new Promise((resolve) => shared.on('connect_error', resolve))).data.code, 'connection_in_use');
 
-  await please('hubctl site policy --sites-only true');
+  await please('hubctl site policy --creators accounts --sites-only true');
   await until('the open client is disconnected', () => !open.socket.connected);
   assert.equal(await refusal(new Client(2)), 'closed');
   assert.equal(await outcome(bob, { to_id: ann.id }), 'delivered');

@@ -336,9 +336,11 @@ async fn operator_decides_who_makes_sites_and_forums() -> Result<()> {
         hub.done(&format!("site policy {flags}")).await?;
         assert_eq!(ann.ask("", "", &create).await?.status, 403, "{flags}");
     }
-    assert!(!leads_to_sites().await?);
+    assert!(leads_to_sites().await?, "the snippet of a forum outside sites would not work");
     assert_eq!(ann.say("newer", "hello", &[]).await?.verdict(), "SITES_ONLY");
     ann.post("older", "it goes on").await?;
+    hub.done("site policy --sites-only false").await?;
+    assert!(!leads_to_sites().await?);
     hub.done("site enable").await?;
     ann.post(&format!("{}/chat", ann.create_site(json!({})).await?), "hello").await?;
     Ok(())

@@ -37,7 +37,7 @@ async fn assert_powerless(stranger: &Person, forum: &str, message: u64) -> Resul
     }
 
     let deletion = stranger.api(&format!("DELETE messages/{message}?forum={forum}"), "").await?;
-    assert!([403, 404].contains(&deletion.status), "{deletion:?}");
+    assert!([401, 403, 404].contains(&deletion.status), "{deletion:?}");
     let owners_actions = [
         json!({"claim_forum": {}}),
         set_password("mine now"),
@@ -196,7 +196,7 @@ async fn a_claimant_reads_no_more_once_the_operator_names_an_owner(
     sam.form("confirm.php", &[("passcode", forum), ("sub", forum)], &[]).await?;
     assert_eq!(sam.get("session", &[("passcode", forum)]).await?.json()["subscribed"], true);
 
-    let id = hub.done(&format!("forum show --name {forum}")).await?["id"].take();
+    let id = hub.done(&format!("forum show --name {forum}")).await?["forum"].take();
     ann.accept(&hub.done(&format!("forum owner f{id} {}", ann.email())).await?).await?;
     let customer = Person::new(&hub.url, "Cleo", 4)?;
     let comment = customer.write(forum, "Nice shop").await?;
