@@ -6,7 +6,7 @@ use loop_proto::{ids::ForumKey, sites::Scope};
 use loop_raft_store::machine::{HubState, sites::SiteRole};
 use tokio::time::Instant;
 
-use super::{owners::owner_of, parts::Calls};
+use super::parts::Calls;
 use crate::{access::logouts, screening::scope_of};
 
 impl Calls {
@@ -136,11 +136,12 @@ fn can_read(state: &HubState, scope: Option<Scope>, user: u32) -> bool {
         || scope.is_some_and(is_known_to)
 }
 
-/// Returns whether one of AtomJump's forms names the forum's owner. A forum without a group user sends the post to whoever is named.
+/// Returns whether one of AtomJump's forms names somebody with an account as the website's owner, as on an imported server.
+///
+/// A forum without a group user sends the post to whoever is named.
 fn names_owner(state: &HubState, write: &Write, post: &Post) -> bool {
     let Addressing::Verbatim { to, .. } = &post.addressing else { return false };
     let forum = state.forum_by_key(write.forum.key).and_then(|forum| state.forum(forum));
-    let owner =
-        forum.filter(|forum| forum.group_user().is_none()).and_then(|forum| owner_of(state, forum.id));
-    owner.is_some() && owner == user_in(to)
+    forum.is_none_or(|forum| forum.group_user().is_none())
+        && user_in(to).is_some_and(|user| state.accounts().of_user(user).is_some())
 }
