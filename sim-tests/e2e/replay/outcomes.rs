@@ -11,6 +11,9 @@ const SUBSCRIBES: &str =
     "only a forum's owner and whoever has given its password subscribe, and only they are told of others";
 const ANONYMOUS: &str = "a session that never wrote has no user to tell of";
 
+/// A refusal differs from the captured answer in these parts.
+const REFUSED: &[&str] = &["status", "content type", "body", "header"];
+
 /// Over HTTP more shows than a peer alone lets see: what else may differ, and why.
 pub const IMPROVED_HERE: &[(&str, &[&str], &str)] = &[
     ("006", &[": {"], UNOPENED),
@@ -18,6 +21,12 @@ pub const IMPROVED_HERE: &[(&str, &[&str], &str)] = &[
     ("008", &[": {"], UNOPENED),
     ("058", &["header"], "a name with tags did not destroy the session"),
     ("060", &["header"], "a latitude that is no number is ignored instead of HTTP 500"),
+    (
+        "066",
+        REFUSED,
+        "a private message to a forum without an owner is refused, because nobody would read it",
+    ),
+    ("068", REFUSED, "a private message to a malformed id is refused"),
     (
         "071",
         &["header set-cookie", ".ses", ".res"],

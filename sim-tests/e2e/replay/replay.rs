@@ -15,6 +15,8 @@ use crate::{
 
 /// D after its session was destroyed in the real one: the same first letters, of which the address is made.
 const D_ANEW: &str = "cfu1anew0session0000000000";
+/// A message is addressed to D by this captured address and user id.
+const D_USER: &str = "192.99.102.117:416";
 const T2: &str = "ls9tbfr29agqu666rscqos17jn";
 const S3: &str = "0daolln5vbng72jj30omt39kmb";
 const Z2: &str = "ovpgnvoo2ldfhadqu574n48ce1";
@@ -119,10 +121,11 @@ impl Replay {
         match number {
             "022" => self.hide_theirs(A, "ajps_test", 2870).await,
             "053" => self.arrive(D, "ajps_second").await,
-            // There the administrator changes every forum; here it is whoever has opened it.
+            // There the administrator changes every forum; here it is whoever has claimed it.
             "111" => {
                 self.log_in(OPENER, "admin").await;
-                let sid = self.say(OPENER, PRIVATE, "opened", "").await;
+                let sid = self.say(OPENER, PRIVATE, "opened", &[("whisper_site", "")]).await;
+                self.confirm(OPENER, &[("claimforum", "on")]).await;
                 self.hide(OPENER, PRIVATE, sid, false).await;
             }
             "199" => {
@@ -171,7 +174,7 @@ impl Replay {
                 self.hide(A, "ajps_test", taken, false).await;
                 self.commit(B, "ajps_test", "taken over", "", 2871).await;
             }
-            "025" | "026" | "060" | "068" | "236" | "244" => {
+            "025" | "026" | "060" | "236" | "244" => {
                 let sid = self.last_sid.unwrap_or_else(|| panic!("{} made no message", capture.number));
                 let (session, forum) = (capture.param("ses").unwrap(), capture.param("passcode").unwrap());
                 self.hide(session, forum, sid, false).await;
@@ -179,6 +182,11 @@ impl Replay {
             "031" => self.commit(A, "ajps_test", "not blank 2872", "", 2872).await,
             "032" => self.commit(A, "ajps_test", "not blank 2873", "", 2873).await,
             "058" => self.names.session(D, D_ANEW),
+            // Later lists show this message to its author alone, as they do one that is addressed to the author.
+            "066" => {
+                let sid = self.say(D, "ajps_second", "to the site owner", &[("whisper_to", D_USER)]).await;
+                self.names.message(2903, sid);
+            }
             "101" => self.newest(D, "ajps_second", 2906).await,
             "105" => self.commit(D, "ajps_second", "cbinj", "", 2908).await,
             // A hub that has not heard of the password yet would let a message in.
@@ -215,14 +223,14 @@ impl Replay {
     }
 
     async fn commit(&mut self, session: &str, forum: &str, text: &str, name: &str, theirs: u64) {
-        let sid = self.say(session, forum, text, name).await;
+        let sid = self.say(session, forum, text, &[("your_name", name)]).await;
         self.names.message(theirs, sid);
     }
 
-    async fn say(&mut self, session: &str, forum: &str, text: &str, name: &str) -> u64 {
+    async fn say(&mut self, session: &str, forum: &str, text: &str, fields: &[(&str, &str)]) -> u64 {
         // A msg_id no capture has: this is no re-send of any of them.
-        let more = [("your_name", name), ("msg_id", "arranged")];
-        let query = told::shout(&self.names.our_session(session), forum, text, &more);
+        let more = [fields, &[("msg_id", "arranged")]].concat();
+        let query = self.names.to_ours(&told::shout(session, forum, text, &more));
         let answer = self.ask(session, format!("/index.php?{query}")).await;
         answer["sid"].as_u64().unwrap_or_else(|| panic!("{text} was not stored: {answer}"))
     }
