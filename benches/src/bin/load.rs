@@ -352,6 +352,8 @@ async fn overload(args: &Args, options: overload::Options) -> Result<()> {
     let system = System::start_with("sled", &args.own, |config| {
         config.limits = true;
         config.hub_args.extend(["--connections-max", overload::PLACES].map(str::to_owned));
+        // The crowds claim to come from other machines, which a hub serves only once it is open.
+        config.hub_args.extend(["--serve", "anybody"].map(str::to_owned));
     })
     .await?;
     if !args.json {
