@@ -99,6 +99,14 @@ pub struct Realtime {
     care: Notify,
 }
 
+/// A member's connection has shown a valid token.
+#[derive(Clone, Copy)]
+struct SignOn {
+    /// This is what [`SiteRules::key_stamp`] said before.
+    key_stamp: u64,
+    ends_at: Duration,
+}
+
 #[derive(Default)]
 struct State {
     users: Users,
@@ -117,7 +125,7 @@ struct State {
     /// These members are checked once more, because a ban may have come while they were signing on.
     new_members: Vec<ConnectionId>,
     /// This says when and under which keys each member has signed on.
-    sign_ons: BTreeMap<ConnectionId, sites::SignOn>,
+    sign_ons: BTreeMap<ConnectionId, SignOn>,
     ledger: Ledger<ReplyTo>,
     /// Clients that are not heard now, each with the token that ends its pause.
     paused: BTreeMap<ConnectionId, CancellationToken>,

@@ -331,7 +331,7 @@ impl HubConfig {
             memory,
             anchor: AnchorConfig::read(&options)?,
             shared_options,
-            admin_token: admin_token::of(&options),
+            admin_token: admin_token::of(&options, &data_dir(&options)),
             is_admin_token_given: options.admin_token.is_some(),
             is_self_contained: false,
             serves_anybody: all.added.serve == Some(Serve::Anybody),

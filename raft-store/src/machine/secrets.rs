@@ -11,8 +11,7 @@ use loop_proto::{
 use super::{
     join_codes::JoinCode,
     peers::Peer,
-    sessions::SessionKey,
-    sign_on,
+    sessions::{self, SessionKey},
     sites::{Key, Kind, Value},
     state::HubState,
 };
@@ -101,7 +100,7 @@ impl HubState {
             let is_bot = session.ends_at_s == 0 && session.id.starts_with(bots::KEY_PREFIX);
             home.is_some_and(|home| site.is_none_or(|site| site == home))
                 && !is_bot
-                && !sign_on::has_ended(session, self.now)
+                && !sessions::has_ended(session, self.now)
         })
     }
 

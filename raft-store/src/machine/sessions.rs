@@ -28,6 +28,11 @@ const GRANTS_MAX: usize = 64;
 /// What a session counts for besides its data: about its record, strings and entries in indexes. It decides evictions, so it must not change.
 const SESSION_OVERHEAD_BYTES: u64 = 320;
 
+/// Returns whether this is a session of single sign-on whose time is over.
+pub(super) const fn has_ended(session: &v1::SessionRecord, now: HubTime) -> bool {
+    session.ends_at_s != 0 && session.ends_at_s <= now.seconds()
+}
+
 impl Keyed for SessionKey {
     fn spread(&self) -> u64 {
         fold(self.padded())

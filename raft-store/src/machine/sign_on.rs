@@ -5,10 +5,9 @@
 
 use std::sync::Arc;
 
-use loop_proto::{ids::HubTime, sites::Scope, v1};
+use loop_proto::v1;
 
 use super::{
-    evolve::Change,
     level,
     sessions::{Session, SessionKey},
     state::HubState,
@@ -16,14 +15,6 @@ use super::{
 
 /// A token is worth a session for so long. It is longer than most tokens last, because a page that stays open gets no new one.
 pub const SIGN_ON_LASTS_S: u64 = 86_400;
-
-/// This end is in the past whatever the clock says.
-const REVOKED_S: u64 = 1;
-
-/// Returns whether this is a session of single sign-on whose time is over.
-pub(super) const fn has_ended(session: &v1::SessionRecord, now: HubTime) -> bool {
-    session.ends_at_s != 0 && session.ends_at_s <= now.seconds()
-}
 
 impl HubState {
     /// Returns the end of a session for which a token is shown now. Below its level, the result is 0, and the session has no end.
@@ -42,18 +33,6 @@ impl HubState {
 
     fn is_begun_by_token(&self, session: &v1::SessionRecord) -> bool {
         self.sites.of_identity(session.user_id).is_some_and(|site| self.bot(site, &session.id).is_none())
-    }
-
-    /// Ends the sessions of single sign-on at once, in one site or in all.
-    pub(super) fn revoke_sign_ons(&self, site: Option<Scope>) -> Vec<Change> {
-        let revoke = |key: SessionKey| match self.sessions.get(&key) {
-            Some(record) if self.level >= level::SAFE_DEFAULTS => {
-                let record = Arc::new(v1::SessionRecord { ends_at_s: REVOKED_S, ..(**record).clone() });
-                Change::SessionStored(key, Session { record, stored_at: self.session_time() })
-            }
-            _ => Change::SessionEnded(key),
-        };
-        self.signed_on_sessions(site).map(revoke).collect()
     }
 }
 
@@ -74,7 +53,7 @@ pub(super) fn begin(state: &mut HubState) {
 
 #[cfg(test)]
 mod tests {
-    use loop_proto::{bots, v1::command::Body};
+    use loop_proto::{bots, sites::Scope, v1::command::Body};
 
     use super::{
         super::{

@@ -33,8 +33,7 @@ use super::{
     record::Record,
     reminders::Reminders,
     replica::Replica,
-    sessions::{SessionKey, Sessions},
-    sign_on,
+    sessions::{self, SessionKey, Sessions},
     sites::Sites,
     tasks::Tasks,
     tombstones::Tombstones,
@@ -526,7 +525,7 @@ impl HubState {
     ) -> Option<(&Arc<v1::SessionRecord>, Option<&Account>)> {
         let session = self.sessions.get(id)?;
         if session.email.is_empty() {
-            return (!sign_on::has_ended(session, self.now)).then_some((session, None));
+            return (!sessions::has_ended(session, self.now)).then_some((session, None));
         }
         let account = self.accounts.get(&session.email)?;
         let holds = account.user == session.user_id && account.passwords == session.password_round;

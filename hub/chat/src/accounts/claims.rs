@@ -12,7 +12,10 @@ use loop_proto::{
 use loop_raft_store::machine::{HubState, level, sites::SiteRole};
 use tokio::time::Instant;
 
-use super::{refused::Refused, service::Accounts};
+use super::{
+    refused::Refused,
+    service::{Accounts, account_user},
+};
 use crate::{
     access::is_mistyped_site,
     calls::Calls,
@@ -23,11 +26,6 @@ const NOT_YOURS: SiteError = SiteError::Forbidden(
     "this forum is not yours: you can claim one only if it has no owner, is in no site, was not begun on a website's page, \
      and nobody else has written in it",
 );
-
-/// Returns the user of a session that is logged in to an account.
-pub(super) fn account_user(state: &HubState, session_id: &str) -> Option<u32> {
-    state.session(session_id).filter(|session| !session.email.is_empty()).map(|session| session.user_id)
-}
 
 fn is_owner(state: &HubState, user: u32, name: &str) -> bool {
     let scope = scope_of(state, ForumKey::of_name(name.as_bytes()), Some(name.as_bytes()));

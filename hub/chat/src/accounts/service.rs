@@ -21,7 +21,6 @@ use loop_raft_store::{
 use tokio::time::Instant;
 
 use super::{
-    claims::account_user,
     links::Links,
     passwords::Passwords,
     refused::Refused,
@@ -610,4 +609,9 @@ impl Accounts {
             .read_head(forum, deadline, |view| Ok(view.window.and_then(|window| window.forum().cloned())));
         row.await
     }
+}
+
+/// Returns the user of a session that is logged in to an account.
+pub(super) fn account_user(state: &HubState, session_id: &str) -> Option<u32> {
+    state.session(session_id).filter(|session| !session.email.is_empty()).map(|session| session.user_id)
 }

@@ -11,7 +11,7 @@ use engineioxide::Str;
 use loop_proto::{sites::Scope, v1};
 use tokio::{task::yield_now, time::sleep};
 
-use super::{Realtime, Roster, State};
+use super::{Realtime, Roster, SignOn, State};
 use crate::{
     admission::{ChangedSites, SiteRules},
     core::{
@@ -30,14 +30,6 @@ use crate::{
 
 /// A token is worth a connection for a day, as it is worth a session of the chat.
 const SIGN_ON_LASTS: Duration = Duration::from_secs(86_400);
-
-/// A member's connection has shown a valid token.
-#[derive(Clone, Copy)]
-pub(super) struct SignOn {
-    /// This is what [`SiteRules::key_stamp`] said before.
-    key_stamp: u64,
-    ends_at: Duration,
-}
 
 impl Realtime {
     /// Lets clients sign on to sites by these rules, for as long as they exist. Only the first call counts.

@@ -17,6 +17,7 @@ use super::{
         join_codes::CodeStep,
         level,
         secrets::MESSAGE_KEYS_MAX,
+        sessions::{Session, SessionKey},
         sites::{Destination, Entry, Key, Queue, Value},
         state::HubState,
     },
@@ -77,7 +78,7 @@ pub(super) fn rotate(state: &HubState, command: &v1::RotateSecrets) -> Decided {
     } else if !Bug::RotationKeepsKey.is_on() {
         changes.push(key_change(new.with_former([old.clone()]))?);
     }
-    changes.extend(state.revoke_sign_ons(None));
+    changes.extend(revoke_sign_ons(state, None));
     changes.extend(sessions.into_iter().map(Change::SessionEnded));
     changes.extend(entries.into_iter().map(Change::SiteEntryRemoved));
     changes.extend(
@@ -166,7 +167,22 @@ pub(super) fn after_retired_key(state: &HubState, entry: &Entry) -> Vec<Change> 
     if !has_retired || state.level < level::ROTATION || !state.uses_sign_on(site) {
         return Vec::new();
     }
-    state.revoke_sign_ons(Some(site))
+    revoke_sign_ons(state, Some(site))
+}
+
+/// Ends the sessions of single sign-on at once, in one site or in all.
+fn revoke_sign_ons(state: &HubState, site: Option<Scope>) -> Vec<Change> {
+    /// This end is in the past whatever the clock says.
+    const REVOKED_S: u64 = 1;
+
+    let revoke = |key: SessionKey| match state.sessions.get(&key) {
+        Some(record) if state.level >= level::SAFE_DEFAULTS => {
+            let record = Arc::new(v1::SessionRecord { ends_at_s: REVOKED_S, ..(**record).clone() });
+            Change::SessionStored(key, Session { record, stored_at: state.session_time() })
+        }
+        _ => Change::SessionEnded(key),
+    };
+    state.signed_on_sessions(site).map(revoke).collect()
 }
 
 /// Keeps the list of the copies that have a former recovery key, as the archive changes to `next`.
