@@ -58,6 +58,11 @@ pub const IMPROVED_HERE: &[(&str, &[&str], &str)] = &[
     ("123", &[": "], "an address alone, which may be anybody's, subscribes nobody"),
     ("124", &[": ", "header set-cookie"], "an address is nobody's before it has a password"),
     ("125", &[": \"\""], SUBSCRIBES),
+    (
+        "128",
+        REFUSED,
+        "a private message to a website's owner does not go to somebody who has merely claimed the forum",
+    ),
     ("129", &["header set-cookie"], GOES_ON),
     ("134", &[": {"], "a forum's password is needed to write, too"),
     ("137", &["header set-cookie"], GOES_ON),

@@ -189,6 +189,13 @@ impl Replay {
             }
             "101" => self.newest(D, "ajps_second", 2906).await,
             "105" => self.commit(D, "ajps_second", "cbinj", "", 2908).await,
+            // Whoever has claimed a forum gets only the messages to its owners that were written on the server's own page.
+            "128" => {
+                let fields = [("whisper_to", "staff"), ("whisper_site", "staff"), ("clientremoteurl", PAGE)];
+                let sid =
+                    self.say(capture.param("ses").unwrap(), PRIVATE, "to all subscribers", &fields).await;
+                self.names.message(2914, sid);
+            }
             // A hub that has not heard of the password yet would let a message in.
             "130" => {
                 for _ in 0..self.hubs.len() {
