@@ -191,7 +191,8 @@ impl Replay {
             "105" => self.commit(D, "ajps_second", "cbinj", "", 2908).await,
             // Whoever has claimed a forum gets only the messages to its owners that were written on the server's own page.
             "128" => {
-                let fields = [("whisper_to", "staff"), ("whisper_site", "staff"), ("clientremoteurl", PAGE)];
+                let fields =
+                    [("whisper_to", "0.0.0.0"), ("whisper_site", "0.0.0.0"), ("clientremoteurl", PAGE)];
                 let sid =
                     self.say(capture.param("ses").unwrap(), PRIVATE, "to all subscribers", &fields).await;
                 self.names.message(2914, sid);
