@@ -15,8 +15,6 @@ use crate::{
 
 /// D after its session was destroyed in the real one: the same first letters, of which the address is made.
 const D_ANEW: &str = "cfu1anew0session0000000000";
-/// A message is addressed to D by this captured address and user id.
-const D_USER: &str = "192.99.102.117:416";
 const T2: &str = "ls9tbfr29agqu666rscqos17jn";
 const S3: &str = "0daolln5vbng72jj30omt39kmb";
 const Z2: &str = "ovpgnvoo2ldfhadqu574n48ce1";
@@ -182,21 +180,10 @@ impl Replay {
             "031" => self.commit(A, "ajps_test", "not blank 2872", "", 2872).await,
             "032" => self.commit(A, "ajps_test", "not blank 2873", "", 2873).await,
             "058" => self.names.session(D, D_ANEW),
-            // Later lists show this message to its author alone, as they do one that is addressed to the author.
-            "066" => {
-                let sid = self.say(D, "ajps_second", "to the site owner", &[("whisper_to", D_USER)]).await;
-                self.names.message(2903, sid);
-            }
+            "066" => self.whisper_to_self(capture, "192.99.102.117:416", 2903).await,
             "101" => self.newest(D, "ajps_second", 2906).await,
             "105" => self.commit(D, "ajps_second", "cbinj", "", 2908).await,
-            // Whoever has claimed a forum gets only the messages to its owners that were written on the server's own page.
-            "128" => {
-                let fields =
-                    [("whisper_to", "0.0.0.0"), ("whisper_site", "0.0.0.0"), ("clientremoteurl", PAGE)];
-                let sid =
-                    self.say(capture.param("ses").unwrap(), PRIVATE, "to all subscribers", &fields).await;
-                self.names.message(2914, sid);
-            }
+            "128" => self.whisper_to_self(capture, "192.98.102.50:430", 2914).await,
             // A hub that has not heard of the password yet would let a message in.
             "130" => {
                 for _ in 0..self.hubs.len() {
@@ -232,6 +219,13 @@ impl Replay {
 
     async fn commit(&mut self, session: &str, forum: &str, text: &str, name: &str, theirs: u64) {
         let sid = self.say(session, forum, text, &[("your_name", name)]).await;
+        self.names.message(theirs, sid);
+    }
+
+    /// Stands in for a private message that was refused. The later captures list it only for its author.
+    async fn whisper_to_self(&mut self, capture: &Capture, author: &str, theirs: u64) {
+        let [session, forum, text] = ["ses", "passcode", "message"].map(|name| capture.param(name).unwrap());
+        let sid = self.say(session, forum, text, &[("whisper_to", author)]).await;
         self.names.message(theirs, sid);
     }
 
