@@ -62,9 +62,10 @@ impl Accounts {
         }
 
         let forum = self.own_forum(calls, visitor, name, deadline).await?;
-        let hash = match asked.remove {
-            true => String::new(),
-            false => self.passwords.hash(&asked.password).await?.ok_or(CallError::Overloaded)?,
+        let hash = if asked.remove {
+            String::new()
+        } else {
+            self.passwords.hash(&asked.password).await?.ok_or(CallError::Overloaded)?
         };
         let change = v1::ChangeForum { forum_id: forum.get(), password: Some(hash), ..Default::default() };
         self.propose(Body::ChangeForum(change), deadline).await.map_err(CallError::from)?;

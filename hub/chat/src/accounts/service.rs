@@ -198,8 +198,10 @@ impl Accounts {
         let Some(forum) = visit.forum else { return Ok(None) };
         self.log.fresh(visit.deadline).await?;
         let role = |state: &HubState| state.role_of(state.session(&visit.session_id).map(Arc::as_ref), forum);
+        if self.log.read(role) == Role::Owner {
+            return Ok(Some(forum));
+        }
         let is_owner = match self.log.read(|state| account_user(state, &visit.session_id)) {
-            _ if self.log.read(role) == Role::Owner => true,
             Some(user) if options.acts_as_owner() => self.claim(user, forum, visit.deadline).await?,
             _ => false,
         };

@@ -91,7 +91,8 @@ impl Calls {
             return Ok(());
         }
         let percent = if is_removal { receipts::REMOVALS_PERCENT } else { receipts::POSTS_PERCENT };
-        let (now, under_way) = (self.log.now(), self.waiters.len() as u64);
+        let now = self.log.now();
+        let under_way = self.waiters.len() as u64;
         match self.log.read(|state| state.wait_for_receipt_ms(now, under_way, percent)) {
             Some(wait_ms) if !self.is_retry(write) => Err(CallError::TooFast(wait_ms.div_ceil(1000))),
             _ => Ok(()),

@@ -53,7 +53,8 @@ impl From<Unspecified> for Unusable {
 /// What is posted to the subscription's endpoint.
 pub(crate) fn request(push: Push<'_>, tokens: &Tokens) -> Result<(Headers, Vec<u8>), Unusable> {
     let Push { key, to, site, site_name, notification, subject, contact, now_s } = push;
-    let (news, words) = (News { site, site_name, notification, subject }, Words::or_english(&to.language));
+    let news = News { site, site_name, notification, subject };
+    let words = Words::or_english(&to.language);
     let notice =
         if to.retired_key.is_empty() { Notice::of(news, words) } else { Notice::to_unsubscribe(news, words) };
     let plain = serde_json::to_vec(&notice).expect("it has only texts");

@@ -124,7 +124,8 @@ pub(super) fn show_user(cx: &Context<'_>, user: u32) -> Reply {
     let scope = cx.require(SiteRole::Moderator)?;
     cx.read(|state| {
         let person = Person::find(cx, state, scope, user)?;
-        let (alias_ids, user) = (person.aliases(state, scope), person.user);
+        let alias_ids = person.aliases(state, scope);
+        let user = person.user;
         let Known { signed_on, sub, .. } = Known::of(state, scope, user);
         let (aliases, others): (Vec<_>, Vec<_>) = person
             .neighbours(state, scope)

@@ -67,7 +67,8 @@ fn named_forum(cx: &Context<'_>) -> Option<(ForumId, ForumKey)> {
 }
 
 async fn transfer_forum(cx: &Context<'_>, (id, key): (ForumId, ForumKey), email: &str) -> Reply {
-    let (scope, owner) = (Scope::of_forum(key), NewOwner::named(cx, email).await?);
+    let scope = Scope::of_forum(key);
+    let owner = NewOwner::named(cx, email).await?;
     let earlier: Vec<_> = cx
         .read(|state| state.sites().of_kind(scope, Kind::Invitation).map(|entry| entry.to_wire()).collect());
     let invitation = owner.invitation(cx, scope);
@@ -155,7 +156,8 @@ impl Offer {
                 Ok(v1::SiteReply::default())
             }
             Self::Site(invitation, site) => {
-                let (scope, version) = (cx.scope.ok_or(NO_SITE)?, site.version);
+                let scope = cx.scope.ok_or(NO_SITE)?;
+                let version = site.version;
                 let extras = cx.read(|state| {
                     let extras = state.sites().extras().get(scope).map(|extras| (**extras).clone());
                     needs_welcome(state, user)

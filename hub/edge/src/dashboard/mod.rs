@@ -117,7 +117,8 @@ impl Dashboard {
         down: CancellationToken,
     ) -> Self {
         let bodies = Bodies::new(FORM_BYTES_MAX, FORMS_BYTES_MAX, FORM_WITHIN, &env.refusals());
-        let (door, places) = (Door::new(token), Places::new(OPEN_PAGES_MAX, OPEN_PAGES_MAX));
+        let door = Door::new(token);
+        let places = Places::new(OPEN_PAGES_MAX, OPEN_PAGES_MAX);
         let recorder = Arc::new(Recorder::default());
         let newest = Arc::new(Newest::new(recorder.clone()));
         Self {
