@@ -48,7 +48,8 @@ fn without_casts(line: &str) -> impl Iterator<Item = &str> {
         .chain(parts.map(|part| part.split_once("*/").expect("a cast ends").1.trim_start()))
 }
 
-/// Drops the remaining comments, and all white space that does not keep two tokens apart. Statements must end with semicolons.
+/// Drops the remaining comments, all white space that does not keep two tokens apart, and the separator before a closing bracket.
+/// It writes `let` for `const`, which is shorter. Statements must end with semicolons.
 /// A slash divides behind a name or a closing bracket, and begins a regular expression anywhere else.
 fn compact(mut script: &str) -> String {
     let is_word = |c: char| c.is_alphanumeric() || matches!(c, '_' | '$');
@@ -63,6 +64,17 @@ fn compact(mut script: &str) -> String {
             }
             script = rest;
             continue;
+        }
+        if let Some(rest) = script.strip_prefix("const")
+            && rest.starts_with(' ')
+            && !compacted.ends_with(|c| is_word(c) || c == '.')
+        {
+            compacted += "let";
+            script = rest;
+            continue;
+        }
+        if matches!((compacted.chars().next_back(), first), (Some(','), '}' | ')' | ']') | (Some(';'), '}')) {
+            compacted.pop();
         }
         let rest = &script[first.len_utf8()..];
         let ends_placeholder = first == '}' && braces.pop().expect("a brace is open");
@@ -141,7 +153,7 @@ impl Linker<'_> {
                 let listed = Some(names).filter(|names| names.starts_with('{') && !names.contains(" as "));
                 let names = listed.or_else(|| names.strip_prefix("* as ")).expect(line);
                 exports.extend(passed_on.map(|_| names.trim_matches(['{', '}', ' ']).to_owned()));
-                let _ = writeln!(body, "const {names} = module{};", self.add(&resolve(path, from)));
+                let _ = writeln!(body, "const {names} = ${};", self.add(&resolve(path, from)));
             } else if let Some(declaration) = line.strip_prefix("export ") {
                 exports.push(declared_name(declaration).expect(line).to_owned());
                 let _ = writeln!(body, "{declaration}");
@@ -152,7 +164,7 @@ impl Linker<'_> {
         let number = self.linked.len();
         self.linked.extend(self.importers.pop());
         let module =
-            format!("const module{number} = (() => {{\n{body}return {{ {} }};\n}})();", exports.join(", "));
+            format!("const ${number} = (() => {{\n{body}return {{ {} }};\n}})();", exports.join(", "));
         // One line for each module, so that an error's position names it.
         let _ = writeln!(self.script, "{}", compact(&module));
         number
@@ -190,9 +202,9 @@ mod tests {
             ("x/a.js", "// Why.\nimport { B } from '../b.js';\n\n/**\n * What.\n */\nexport function a() {}"),
             ("b.js", "export class B {}"),
         ];
-        let expected = "const module0=(()=>{class B{}return{B};})();\n\
-            const module1=(()=>{const{B}=module0;function a(){}return{a};})();\n\
-            const module2=(()=>{const{a}=module1;const{B}=module0;a(B);return{};})();\n";
+        let expected = "let $0=(()=>{class B{}return{B}})();\n\
+            let $1=(()=>{let{B}=$0;function a(){}return{a}})();\n\
+            let $2=(()=>{let{a}=$1;let{B}=$0;a(B);return{}})();\n";
         assert_eq!(link(&modules, &["main.js"]), expected);
     }
 
@@ -203,8 +215,8 @@ mod tests {
             ("a.js", "export { B } from './b.js';"),
             ("b.js", "export class B {}"),
         ];
-        let end = "const module1=(()=>{const{B}=module0;return{B};})();\n\
-            const module2=(()=>{const all=module1;return{};})();\n";
+        let end = "let $1=(()=>{let{B}=$0;return{B}})();\n\
+            let $2=(()=>{let all=$1;return{}})();\n";
         assert!(link(&modules, &["main.js"]).ends_with(end));
     }
 
@@ -223,7 +235,7 @@ mod tests {
     fn compacting_leaves_strings_and_words_apart() {
         assert_eq!(
             compact("const a = /** @type {A} */ (b) ?? 'c, d';\nreturn `e ${f}`;"),
-            "const a=(b)??'c, d';return`e ${f}`;"
+            "let a=(b)??'c, d';return`e ${f}`;"
         );
     }
 
@@ -236,6 +248,8 @@ mod tests {
             ("l = 'm\\' , `n';", "l='m\\' , `n';"),
             ("o = p - -q; // Why's that?\nlet $r;", "o=p- -q;let $r;"),
             ("if (s) t(); else // Why.\nu(typeof/* v */w);", "if(s)t();else u(typeof w);"),
+            ("{ x([y, ], 'z;}', ); for (;;) {} }", "{x([y],'z;}');for(;;){}}"),
+            ("const constant = a.const + 'const b';", "let constant=a.const+'const b';"),
         ] {
             assert_eq!(compact(script), compacted);
         }
