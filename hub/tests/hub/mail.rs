@@ -211,7 +211,9 @@ async fn whoever_confirms_an_address_at_the_domain_that_the_owner_has_named_may_
     let link = link(&mail_to("bob@corp.example", &mut mails).await);
     // Somebody who reads this mail, and has not made the account, must not confirm it for a stranger.
     told(hub.http, &link, "autocomplete=\"current-password\" required").await;
-    assert!(press(&hub, &link, "password=not-the-accounts").await.starts_with("HTTP/1.1 403"));
+    for form in ["password=not-the-accounts", ""] {
+        assert!(press(&hub, &link, form).await.starts_with("HTTP/1.1 403"), "{form}");
+    }
     told(hub.http, &standing, "\"may_subscribe\":false").await;
     assert!(press(&hub, &link, "password=long-enough").await.contains("Your address is confirmed"));
     told(hub.http, &standing, "\"may_subscribe\":true,\"must_confirm\":false").await;

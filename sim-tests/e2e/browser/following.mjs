@@ -162,7 +162,7 @@ export default async (person) => {
 
   // Vera has an account. The first conversation in her browser is somebody else's, and the second one hers.
   await account('vera@example.org');
-  await fetch(await linkIn('vera@example.org', 'link.php'), { method: 'POST' });
+  await fetch(await linkIn('vera@example.org', 'link.php'), { method: 'POST', body: new URLSearchParams({ password: PASSWORD }) });
   await goes(vera, `${origin}/about`, true);
   for (const [text, isHers] of [['Is it in stock?', false], ['I cannot log in', true]]) {
     await vera.say(text);

@@ -120,10 +120,8 @@ impl Accounts {
 
     /// Returns whether the person who confirms an address also has the account. Otherwise they would confirm the account of a stranger
     /// who has registered their address.
-    ///
-    /// The page of the link cannot be sent without a password. A program that reads the address's mail and sends none vouches for the account.
     pub(super) async fn is_own_account(&self, account: &Account, typed: &str) -> Result<bool, CallError> {
-        Ok(typed.is_empty() || self.passwords.is_right(typed, &account.password).await?)
+        self.passwords.is_right(typed, &account.password).await
     }
 
     /// All sessions of the account end.

@@ -114,7 +114,7 @@ impl Calls {
         Ok(())
     }
 
-    /// Creates a forum on the least loaded peers. It is `personal` unless it is begun on another website's page.
+    /// Creates a forum on the least loaded peers. It `is_personal` unless it is begun on another website's page.
     async fn open(
         &self,
         forum: &Target,

@@ -6,7 +6,7 @@ use loop_sim_tests::{
     client::client,
     expect::eventually,
     installation::{Installation, PATIENCE},
-    site::Person,
+    site::{PASSWORD, Person},
 };
 use serde_json::Value;
 use tokio::process::{Child, Command};
@@ -72,10 +72,11 @@ impl Sink {
         .await
     }
 
-    /// Presses the button behind the link to this script in a mail.
+    /// Presses the button behind the link to this script in a mail. The page of an account's link also asks for its password.
     pub async fn follow(&self, address: &str, script: &str) -> Result<()> {
         let mail = self.mail_with(address, script).await;
-        let answer = client(PATIENCE).post(link_in(&mail, script)?).send().await?;
+        let answer =
+            client(PATIENCE).post(link_in(&mail, script)?).form(&[("password", PASSWORD)]).send().await?;
         ensure!(answer.status() == 200, "{mail}: {answer:?}");
         Ok(())
     }
