@@ -477,6 +477,31 @@ async fn a_lost_hub_is_told_only_to_clients_whose_user_is_on_another_hub_too() {
     assert!(!ben.hear().await.1.contains("hub_lost"));
 }
 
+#[tokio::test]
+async fn a_client_learns_of_the_messages_that_passed_while_its_hub_was_not_linked() {
+    let [one, two] = [door(16), door(16)];
+    let annas_phone = Polling::named(&two, "Anna").await;
+    let carl = Polling::named(&two, "Carl").await;
+    one.realtime.dials(2);
+    let _anna = Polling::named(&one, "Anna").await;
+    let ben = Polling::named(&one, "Ben").await;
+    let message = r#"42["im",{"from":"Ben","to":"Anna","message":"hello"}]"#;
+    ben.say(message).await;
+
+    two.realtime.missed_from_hub(&one.realtime.take_missed(2).unwrap());
+    assert!(annas_phone.hear().await.1.contains(r#"42["gap",{"code":"hub_lost""#));
+    assert!(!carl.hear().await.1.contains("hub_lost"));
+
+    // The link is back, but it takes no message.
+    for news in two.realtime.news(None).0 {
+        assert!(one.realtime.heard_users(2, news));
+    }
+    ben.say(r#"42["im",{"from":"Ben","to":"Ben","message":"a note"}]"#).await;
+    assert_eq!(one.realtime.take_missed(2), None);
+    ben.say(message).await;
+    assert_eq!(one.realtime.take_missed(2).unwrap().users, ["Anna", "Ben"]);
+}
+
 /// Admits the user whose id is the token, and counts how often it is asked whether somebody may stay.
 #[derive(Default)]
 struct CountingRules {

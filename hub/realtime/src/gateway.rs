@@ -6,6 +6,7 @@
 mod compat;
 mod delivery;
 mod flow;
+mod gaps;
 mod lists;
 mod receipts;
 mod servers;
@@ -38,6 +39,7 @@ use crate::{
     core::{
         classic::place,
         ledger::{Ledger, MESSAGES_MAX},
+        missed::Missed,
         name::{NAME_BYTES_MAX, UserName, in_order},
         pace::MANY_USERS,
         receipt::{Asker, Refusal},
@@ -127,6 +129,8 @@ struct State {
     /// This says when and under which keys each member has signed on.
     sign_ons: BTreeMap<ConnectionId, SignOn>,
     ledger: Ledger<ReplyTo>,
+    /// Each roster has one of these.
+    missed: [Missed; 2],
     /// Clients that are not heard now, each with the token that ends its pause.
     paused: BTreeMap<ConnectionId, CancellationToken>,
 }
@@ -422,7 +426,11 @@ impl Realtime {
         if matches!(roster, Roster::Open) {
             lines::heard(&self.called(hub), hub, &news, &state.users);
         }
+        let is_complete = !news.more;
         let Some(change) = state.roster(roster).heard(hub, news) else { return false };
+        if is_complete {
+            state.missed[roster as usize].heard(hub);
+        }
         self.changed(&mut state, roster, change);
         true
     }
@@ -435,7 +443,7 @@ impl Realtime {
         }
         drop(state);
         self.link_broke(hub);
-        self.warn_of_gap();
+        self.warn_of_broken_link(hub);
         if let Some(storms) = &self.storms {
             storms.lost(hub);
         }

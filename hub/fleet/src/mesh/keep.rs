@@ -72,6 +72,7 @@ impl LinkKeeper {
     /// One link, until it breaks.
     async fn keep(&self, other: u64) {
         let Mesh { group, .. } = &self.mesh;
+        self.mesh.realtime.dials(other);
         let Some(channel) = group.channel(other) else { return };
         let (link, rx) = Link::new();
         let hello = link_request::Kind::Hello(group.own_id());
@@ -203,6 +204,7 @@ impl LinkKeeper {
             link_reply::Kind::RealtimeUsers(news) => hear_roster(Roster::Open, news),
             link_reply::Kind::SiteUsers(news) => hear_roster(Roster::Sites, news),
             link_reply::Kind::RealtimeReceipt(receipt) => self.mesh.realtime.receipt_from_hub(other, receipt),
+            link_reply::Kind::RealtimeMissed(missed) => self.mesh.realtime.missed_from_hub(&missed),
             link_reply::Kind::StormClients(news) => {
                 if let Some(storms) = self.mesh.realtime.storms() {
                     storms.heard_clients(other, news);

@@ -23,7 +23,7 @@ use super::{
     meetings,
     parts::Mesh,
     presence::Presence,
-    tell_realtime::{tell_realtime, tell_storms},
+    tell_realtime::{tell_missed, tell_realtime, tell_storms},
 };
 
 /// Longest a passed-on request may take: as long as the rows of a window are waited for.
@@ -70,6 +70,7 @@ impl LinkService {
         let receipt_sender = tokio::spawn(send_receipts(unsent, tx.clone()));
         let mut visitors = hall.map(|hall| meetings::visitors(hall, tx.clone()));
         tokio::spawn(async move {
+            let mut other = None;
             loop {
                 let request = tokio::select! {
                     biased;
@@ -99,8 +100,10 @@ impl LinkService {
                     Some(link_request::Kind::Ping(stamp)) => {
                         // A full link drops the sample, and the next ping takes another.
                         let _ = tx.try_send(Ok(v1::LinkReply { kind: Some(link_reply::Kind::Pong(stamp)) }));
+                        tell_missed(&mesh.realtime, other, &tx);
                     }
-                    Some(link_request::Kind::Hello(_)) | None => {}
+                    Some(link_request::Kind::Hello(hub)) => other = Some(hub),
+                    None => {}
                 }
             }
             presence.abort();

@@ -11,8 +11,8 @@ use tokio::{
 };
 use tonic::Status;
 
-/// Runs for as long as the link. `resync`: the other hub has missed something. Says nothing while there never was a user; from
-/// then on at least every heartbeat, so that what was missed is noticed.
+/// Runs for as long as the link. `resync`: the other hub has missed something. It begins with the whole list, also an empty one.
+/// Once there has been a user, it speaks at least every heartbeat, so that what was missed is noticed.
 pub(super) async fn tell_realtime(
     realtime: Arc<Realtime>,
     roster: Roster,
@@ -23,7 +23,7 @@ pub(super) async fn tell_realtime(
     let mut version = realtime.follow_roster(roster);
     let mut told: Option<u64> = None;
     loop {
-        if *version.borrow_and_update() > 0 {
+        if *version.borrow_and_update() > 0 || told.is_none() {
             let (news, told_now) = realtime.roster_news(roster, told);
             for part in news {
                 let kind = Some(match roster {
@@ -40,8 +40,21 @@ pub(super) async fn tell_realtime(
             biased;
             () = resync.notified() => told = None,
             changed = version.changed() => if changed.is_err() { return },
-            () = sleep(heartbeat), if told.is_some() => {}
+            () = sleep(heartbeat), if told != Some(0) => {}
         }
+    }
+}
+
+/// Tells the other hub whose messages it has missed. If the link is full, they are kept for the next call.
+pub(super) fn tell_missed(
+    realtime: &Realtime,
+    other: Option<u64>,
+    tx: &mpsc::Sender<Result<v1::LinkReply, Status>>,
+) {
+    if let Ok(room) = tx.try_reserve()
+        && let Some(missed) = other.and_then(|hub| realtime.take_missed(hub))
+    {
+        room.send(Ok(v1::LinkReply { kind: Some(link_reply::Kind::RealtimeMissed(missed)) }));
     }
 }
 

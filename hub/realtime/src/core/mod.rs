@@ -9,6 +9,7 @@ pub mod error_event;
 pub(crate) mod ledger;
 pub mod list;
 pub mod message;
+pub(crate) mod missed;
 pub mod name;
 pub mod pace;
 pub mod packed;

@@ -178,6 +178,12 @@ impl Users {
         shared.flat_map(|(_, connections)| connections).copied().collect()
     }
 
+    /// Returns the users of a hub who are connected to another gateway as well.
+    pub(crate) fn shared_by(&self, hub: u64) -> Vec<UserName> {
+        let names = self.there.get(&hub).into_iter().flat_map(|remote| remote.names(None));
+        names.filter(|name| self.gateways(name) > 1).collect()
+    }
+
     /// Takes away the users of hubs whose lease is over.
     pub fn expire(&mut self, now: Duration) -> Change {
         let over = |remote: &Remote| remote.lost_at.is_some_and(|at| now >= at + LEASE);

@@ -5,12 +5,13 @@ use std::{net::IpAddr, slice::from_ref};
 use loop_proto::{overload::Resource, v1};
 use parking_lot::MutexGuard;
 
-use super::{Realtime, State};
+use super::{Realtime, Roster, State};
 use crate::{
     core::{
         classic::place,
         ledger::Departure,
         message::Message,
+        name::UserName,
         packet::event_for_client,
         receipt::{Asker, Fate},
         unread::{EACH_BYTES_MAX, WITH_RESERVE_BYTES_MAX},
@@ -56,8 +57,12 @@ impl Realtime {
 
     fn deliver(&self, message: &Message, reply_to: ReplyTo) {
         let event = message.event();
-        let state = self.state.lock();
+        let users = [&message.from, &message.to];
+        let mut state = self.state.lock();
         lines::message(message, &state.users);
+        if !message.forwarded {
+            state.missed[Roster::Open as usize].note_message(users);
+        }
         let audience =
             state.users.audience(from_ref(&message.from), from_ref(&message.to), message.forwarded);
         let receipt_id = self.hand_over(state, &audience, &event, reply_to);
@@ -73,7 +78,7 @@ impl Realtime {
                 Some(_) => self.classic.send(hub, event_for_client("im", &json), Some(receipt_id)),
                 None => self.forward.forward(hub, v1::RealtimeMessage { json: json.clone(), receipt_id }),
             };
-            self.note_forwarding(hub, receipt_id, is_sent);
+            self.note_forwarding(hub, receipt_id, is_sent, Roster::Open, users);
         }
     }
 
@@ -127,10 +132,18 @@ impl Realtime {
         id
     }
 
-    /// Notes whether the link to a hub has taken a message.
-    pub(super) fn note_forwarding(&self, hub: u64, id: u64, is_sent: bool) {
+    /// Notes whether the link to a hub has taken a message between these users.
+    pub(super) fn note_forwarding(
+        &self,
+        hub: u64,
+        id: u64,
+        is_sent: bool,
+        roster: Roster,
+        users: [&UserName; 2],
+    ) {
         self.count_forwarding(hub, is_sent);
         if !is_sent {
+            self.state.lock().missed[roster as usize].note_loss(hub, users.map(UserName::clone));
             self.report(hub, &[id], Some(Fate::Unreachable));
         }
     }

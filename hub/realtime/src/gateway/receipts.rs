@@ -6,9 +6,8 @@ use super::{Realtime, State};
 use crate::{
     core::{
         ledger::{IDS_ABOVE, Notice},
-        packet::{DEFAULT, event_in},
+        packet::event_in,
         receipt::{Asker, Fate, Refusal, callback_packet},
-        site::NAMESPACE,
         unread::WITH_RESERVE_BYTES_MAX,
         users::ConnectionId,
     },
@@ -88,20 +87,6 @@ impl Realtime {
         let mut state = self.state.lock();
         state.ledger.link_broke(hub);
         self.settle(state, Vec::new());
-    }
-
-    /// Warns the clients that may miss messages from a lost hub. Their user has a client elsewhere, so senders are told of no failure.
-    pub(super) fn warn_of_gap(&self) {
-        let reason =
-            Refusal::new("hub_lost", "a hub cannot be reached, so this client may miss messages").json();
-
-        let state = self.state.lock();
-        let users = state.users.also_elsewhere();
-        self.tell_all(state, &users, &event_in(DEFAULT, "gap", &reason));
-
-        let state = self.state.lock();
-        let members = state.members.also_elsewhere();
-        self.tell_all(state, &members, &event_in(NAMESPACE, "gap", &reason));
     }
 }
 

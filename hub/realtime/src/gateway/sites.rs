@@ -202,7 +202,8 @@ impl Realtime {
         let recipient = to.key.as_str().to_owned();
         let message = v1::RealtimeSiteMessage { json, receipt_id, sender, recipient };
         for hub in hubs {
-            self.note_forwarding(hub, receipt_id, self.forward.forward_in_site(hub, message.clone()));
+            let is_sent = self.forward.forward_in_site(hub, message.clone());
+            self.note_forwarding(hub, receipt_id, is_sent, Roster::Sites, [&from.key, &to.key]);
         }
     }
 
@@ -210,7 +211,10 @@ impl Realtime {
     fn hand_to_members(&self, from: &Person, to: &Person, json: &str, reply_to: ReplyTo) -> (u64, Vec<u64>) {
         let event = event_in(NAMESPACE, "im", json);
         let is_forwarded = reply_to.connection().is_none();
-        let state = self.state.lock();
+        let mut state = self.state.lock();
+        if !is_forwarded {
+            state.missed[Roster::Sites as usize].note_message([&from.key, &to.key]);
+        }
         let [from, to] = [from.id, to.id].map(|user| site::keys(&state.members, to.site, Some(user)));
         let audience = state.members.audience(&from, &to, is_forwarded);
         (self.hand_over(state, &audience, &event, reply_to), audience.hubs)
