@@ -22,6 +22,8 @@ use crate::{
 const NUMBERS_BYTES: usize = 128;
 /// In the markup of a placeholder (see `unreadable.rs`), this precedes the ciphertext.
 pub(crate) const BEFORE_CIPHERTEXT: &str = "<i title='Ciphertext ";
+/// If a placeholder has got another date, this follows [`BEFORE_CIPHERTEXT`], and precedes the date to which the ciphertext is bound.
+pub(crate) const BEFORE_BOUND_DATE: char = '@';
 /// A placeholder of this size holds the ciphertext of the longest message, and still fits into one record of the log.
 pub(crate) const PLACEHOLDER_BYTES_MAX: usize = 60_000;
 /// Longest of the texts that AtomJump keeps beside them, characters.
@@ -44,6 +46,17 @@ pub fn is_shown(row: &v1::MessageStored) -> bool {
 /// The message as it is taken, or why it is not.
 pub fn message(row: v1::MessageStored) -> Result<v1::MessageStored, &'static str> {
     why_useless(&row).map_or_else(|| sanitized(row), Err)
+}
+
+/// Gives a message another date. A placeholder notes its first one, without which its ciphertext does not decrypt.
+pub fn redated(mut row: v1::MessageStored, shouted_at_s: u64) -> v1::MessageStored {
+    if shouted_at_s != row.shouted_at_s
+        && let Some((notice, ciphertext)) = row.html.split_once(BEFORE_CIPHERTEXT)
+        && !ciphertext.starts_with(BEFORE_BOUND_DATE)
+    {
+        row.html = format!("{notice}{BEFORE_CIPHERTEXT}{BEFORE_BOUND_DATE}{} {ciphertext}", row.shouted_at_s);
+    }
+    v1::MessageStored { shouted_at_s, ..row }
 }
 
 /// Returns how large this unencrypted row may be.
@@ -214,6 +227,9 @@ impl<'a> Renumbering<'a> {
         Some(match (row, of) {
             (Kind::MessageStored(mut row), Some(forum)) => {
                 anonymize::message(&mut row);
+                // Hubs take a row of the future for a lie.
+                let shouted_at_s = row.shouted_at_s.min(now_s);
+                let row = redated(row, shouted_at_s);
                 let is_draft = !row.active && row.status() == MessageStatus::Typing;
                 let is_kept = *keeps_sessions && (is_shown(&row) || is_draft);
                 let row = if is_kept { sanitized(row) } else { message(row) }.ok()?;
@@ -221,8 +237,6 @@ impl<'a> Renumbering<'a> {
                     id: self.message(row.id)?,
                     forum_id: forum.get(),
                     html: self.annotated(&row.html),
-                    // Hubs take a row of the future for a lie.
-                    shouted_at_s: row.shouted_at_s.min(now_s),
                     author_id: self.somebody(row.author_id)?,
                     whisper_to_id: self.somebody(row.whisper_to_id)?,
                     ..row

@@ -11,7 +11,7 @@ use loop_proto::{
 use crate::{
     encryption::{DecryptError, MARKER, MessageKey, is_encrypted},
     escape,
-    import::{BEFORE_CIPHERTEXT, Raised, sanitized},
+    import::{BEFORE_BOUND_DATE, BEFORE_CIPHERTEXT, Raised, sanitized},
 };
 
 /// What readers see in place of the text.
@@ -53,9 +53,14 @@ pub fn placeholder(row: v1::MessageStored) -> v1::MessageStored {
 
 /// The encrypted row that a placeholder has in it.
 ///
-/// An import changes only ids. All other bound columns come from the placeholder, so a visitor cannot reuse its markup in a post.
+/// Hubs change only ids and the date. All other bound columns come from the placeholder, so a visitor cannot reuse its markup in a post.
 pub fn ciphertext_in(row: &v1::MessageStored) -> Option<v1::MessageStored> {
     let (inside, _) = row.html.split_once(BEFORE_CIPHERTEXT)?.1.split_once(AFTER_CIPHERTEXT)?;
+    let (shouted_at_s, inside) =
+        match inside.strip_prefix(BEFORE_BOUND_DATE).and_then(|dated| dated.split_once(' ')) {
+            Some((date, rest)) => (date.parse().ok()?, rest),
+            None => (row.shouted_at_s, inside),
+        };
     let mut parts = inside.splitn(5, ' ');
     let mut number = || parts.next()?.parse::<u32>().ok();
     let forum_id = number()?;
@@ -65,8 +70,17 @@ pub fn ciphertext_in(row: &v1::MessageStored) -> Option<v1::MessageStored> {
 
     let text = MARKER.to_owned();
     let html = format!("<{}>", parts.next()?);
-    Some(v1::MessageStored { id, forum_id, text, html, author_id, whisper_to_id, ..row.clone() })
-        .filter(is_encrypted)
+    Some(v1::MessageStored {
+        id,
+        forum_id,
+        text,
+        html,
+        author_id,
+        whisper_to_id,
+        shouted_at_s,
+        ..row.clone()
+    })
+    .filter(is_encrypted)
 }
 
 /// Whether a row is a placeholder with another author or recipient than its ciphertext.
@@ -81,6 +95,7 @@ pub fn has_other_readers(row: &v1::MessageStored) -> bool {
 pub fn original(keys: &[MessageKey], placeholder: &v1::MessageStored) -> Option<v1::MessageStored> {
     let mut row = ciphertext_in(placeholder)?;
     decrypt_with(keys, &mut row).ok()?;
+    row.shouted_at_s = placeholder.shouted_at_s;
 
     // If an import has changed the ids, only those of author and recipient are known here. Other people's reactions are dropped.
     let users = [row.author_id.zip(placeholder.author_id), row.whisper_to_id.zip(placeholder.whisper_to_id)];
@@ -102,7 +117,10 @@ pub fn original(keys: &[MessageKey], placeholder: &v1::MessageStored) -> Option<
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{annotations::Annotations, markup::is_harmless, restored::restored, view::ROW_BYTES_MAX};
+    use crate::{
+        annotations::Annotations, import::redated, markup::is_harmless, restored::restored,
+        view::ROW_BYTES_MAX,
+    };
 
     fn keys() -> [MessageKey; 2] {
         [[1; 32], [2; 32]].map(MessageKey::new)
@@ -150,6 +168,20 @@ mod tests {
         let public = v1::MessageStored { whisper_to_address: String::new(), ..kept.clone() };
         let later = v1::MessageStored { shouted_at_s: 1, ..kept };
         assert_eq!([public, later].map(|row| original(&keys(), &row)), [None, None]);
+    }
+
+    #[test]
+    fn a_placeholder_whose_date_is_corrected_still_decrypts() {
+        let dated = |shouted_at_s| v1::MessageStored { shouted_at_s, ..whisper(9, 414, &[]) };
+        let corrected = redated(redated(without_key(dated(900)), 800), 700);
+        assert!(is_harmless(&corrected.html));
+        assert_eq!(original(&keys(), &corrected), Some(dated(700)));
+
+        let had = v1::ImportHead { message_first: 1, message_last: 9, user_first: 1, user_last: 500 };
+        let same_ids = Raised { had, keeps_sessions: true, ..Raised::default() };
+        let imported = same_ids.row(Kind::MessageStored(without_key(dated(900))), ForumId::new(178), 600);
+        let Some(Kind::MessageStored(imported)) = imported else { panic!("{imported:?}") };
+        assert_eq!(original(&keys(), &imported), Some(dated(600)));
     }
 
     #[test]

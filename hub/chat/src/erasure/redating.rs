@@ -5,7 +5,7 @@
 
 use std::ops::RangeInclusive;
 
-use loop_atomjump::restored;
+use loop_atomjump::{import::redated, restored};
 use loop_hub_consensus::log::{PROPOSE_WITHIN, ProposeError};
 use loop_hub_gateway::CallError;
 use loop_proto::{
@@ -99,7 +99,7 @@ async fn redate(calls: &Calls, forum: ForumId, ids: RangeInclusive<u32>) -> Resu
                 let shouted_at_s = state.corrected_date(row.id, row.shouted_at_s)?;
                 let known = state.known_messages(forum)?;
                 let fingerprint = known.fingerprint(&row).hash;
-                let row = v1::MessageStored { shouted_at_s, ..row.into_inner() };
+                let row = redated(row.into_inner(), shouted_at_s);
                 Some(v1::ReviseMessage { message: Some(restored(row)), fingerprint, ..Default::default() })
             });
             if let Some(revision) = revision {
