@@ -114,6 +114,7 @@ async fn a_storm_leaves_nothing_however_it_ends_and_loads_only_its_operators_hub
     }
 
     under_way().await?.kill().await?;
+    ends(storm(&hub, "export LOOP_MACHINE=elsewhere", "").spawn()?, 1, &["another machine"]).await?;
     assert_ne!(stored(&hub).await?, before);
     let flags = format!("--url {}", other.url);
     ends(storm(&hub, "", &flags).spawn()?, 1, &["an earlier storm", "another server"]).await?;

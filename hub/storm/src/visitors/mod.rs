@@ -52,6 +52,11 @@ pub async fn run(options: &Options, stop: &CancellationToken) -> Result<()> {
         status.hubs.iter().filter_map(|hub| hub.node.as_ref()).find(|node| node.node_id == status.hub_id);
     let node = node.context("this hub is not a member of its group")?;
     let _lock = lock(&status)?;
+    if !options.clean && site::is_used_elsewhere(&group).await? {
+        bail!(
+            "a storm from another machine has a site on these hubs. Wait for its end, or run `loop-storm visitors --clean` if it was killed"
+        );
+    }
 
     if site::remove(&group).await? {
         say("Removed what an earlier storm has left.");

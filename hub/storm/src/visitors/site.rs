@@ -2,12 +2,14 @@
 //!
 //! All that a storm leaves hangs on one account: it owns the site, the site has the forums, and the writers are users of the site's
 //! single sign-on, whose sessions end with it. So any later run finds the leftovers on the hub, and no file has to survive a kill.
+//! The site's name says on which machine its storm runs, because only that machine can tell whether the storm has ended.
 
-use std::rc::Rc;
+use std::{fs, os::unix::fs::MetadataExt, rc::Rc};
 
 use anyhow::{Context, Result, bail};
 use data_encoding::BASE64URL_NOPAD;
 use loop_admin::{Admin, AdminError};
+use loop_net::io::Io;
 use loop_proto::v1::{self, site_request::Action};
 use ring::hmac;
 use serde_json::json;
@@ -37,8 +39,7 @@ impl Site {
             bail!("{} is another server than that of the admin token: check --url{left}", target.url());
         }
 
-        let create =
-            v1::CreateSite { name: OWNER.to_owned(), owner_email: OWNER.to_owned(), ..Default::default() };
+        let create = v1::CreateSite { name: own_name(), owner_email: OWNER.to_owned(), ..Default::default() };
         let mut made = ask(admin, "", Action::Create(create)).await?;
         let site = made.sites.pop().context("the hub has made no site")?;
         let accept = json!({"site": site.id, "action": {"accept_invitation": {"token": made.token}}});
@@ -60,15 +61,35 @@ impl Site {
     }
 }
 
+/// Returns the name of a site from this machine. The lock between storms reaches as far as the network namespace does.
+fn own_name() -> String {
+    let namespace = fs::metadata("/proc/self/ns/net").map_or(0, |namespace| namespace.ino());
+    format!("{OWNER} {:x}", Io::system().machine().unwrap_or(0) ^ namespace)
+}
+
+/// Returns whether a storm from another machine has a site.
+pub(super) async fn is_used_elsewhere(admin: &Admin) -> Result<bool, AdminError> {
+    let Some(owner) = owner(admin).await? else { return Ok(false) };
+    Ok(sites_of(admin, owner).await?.iter().any(|site| name_of(site) != own_name()))
+}
+
+async fn owner(admin: &Admin) -> Result<Option<u32>, AdminError> {
+    match admin.account(OWNER, 0, false).await {
+        Err(AdminError::NotFound(_)) => Ok(None),
+        account => Ok(Some(account?.user_id)),
+    }
+}
+
+fn name_of(site: &v1::SiteInfo) -> &str {
+    site.settings.as_ref().map_or("", |settings| &settings.name)
+}
+
 /// Removes what any storm has written, and returns whether there was something. If it breaks off, the next call goes on.
 pub(super) async fn remove(admin: &Admin) -> Result<bool, AdminError> {
-    let owner = match admin.account(OWNER, 0, false).await {
-        Err(AdminError::NotFound(_)) => return Ok(false),
-        account => account?.user_id,
-    };
+    let Some(owner) = owner(admin).await? else { return Ok(false) };
     // The site goes first, so that no late write opens a forum again. Its forums are then the account's.
     for site in sites_of(admin, owner).await? {
-        ask(admin, &site, Action::RemoveSite(v1::NoArguments {})).await?;
+        ask(admin, &site.id, Action::RemoveSite(v1::NoArguments {})).await?;
     }
     let mut closed = Vec::new();
     loop {
@@ -86,21 +107,16 @@ pub(super) async fn remove(admin: &Admin) -> Result<bool, AdminError> {
     }
 }
 
-async fn sites_of(admin: &Admin, owner: u32) -> Result<Vec<String>, AdminError> {
+async fn sites_of(admin: &Admin, owner: u32) -> Result<Vec<v1::SiteInfo>, AdminError> {
     let is_owner = |member: &v1::StaffMember| member.user_id == owner && member.role == "owner";
     // A storm may have ended before its account took the site.
-    let is_untaken = |site: &v1::SiteInfo| {
-        site.staff.is_empty() && site.settings.as_ref().is_some_and(|settings| settings.name == OWNER)
-    };
+    let is_untaken = |site: &v1::SiteInfo| site.staff.is_empty() && name_of(site).starts_with(OWNER);
     let (mut owned, mut offset) = (Vec::new(), 0);
     loop {
         let page = ask(admin, "", Action::ListSites(v1::ListPage { offset })).await?;
         offset += page.sites.len() as u32;
         owned.extend(
-            page.sites
-                .into_iter()
-                .filter(|site| site.staff.iter().any(is_owner) || is_untaken(site))
-                .map(|site| site.id),
+            page.sites.into_iter().filter(|site| site.staff.iter().any(is_owner) || is_untaken(site)),
         );
         if !page.more {
             return Ok(owned);
