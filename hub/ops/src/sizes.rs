@@ -58,11 +58,6 @@ fn agreed(log: &AgreedLog) -> Vec<ResourceUsage> {
         size("open_messages", counts.open_messages, bounds.open_messages_max),
         size("last_said", counts.last_said, last_said::SAID_MAX as u64),
         size("edited_texts", log.read(HubState::edited_texts), bounds.fingerprints_max),
-        size(
-            "subscribers",
-            log.read(HubState::listed_subscribers),
-            log.read(HubState::listed_subscribers_max),
-        ),
         size("uploads_unnamed", unnamed, log.read(usage::images_max)),
         size("mails_asked", mails, ASKED_MAX as u64),
         size("sessions", counts.sessions, bounds.sessions_max),

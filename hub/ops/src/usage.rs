@@ -10,11 +10,11 @@ use loop_raft_store::machine::{HubState, level};
 
 /// From this share of a limit on, status and alerts warn.
 const WARN_PERCENT: u64 = 80;
-/// At these quotas, nobody can register or create a site. The dry runs of status find the other quotas that refuse visitors.
-const REFUSING: [&str; 2] = ["accounts", "sites"];
+/// At these quotas, nobody can register, create a site or subscribe. The dry runs of status find the other quotas that refuse visitors.
+const REFUSING: [&str; 3] = ["accounts", "sites", "subscribers"];
 
 /// Each limit under its name in the metrics, with its name in `hubctl bounds`; `None`: it cannot be raised.
-pub fn limits(state: &HubState) -> [(ResourceUsage, Option<&'static str>); 12] {
+pub fn limits(state: &HubState) -> [(ResourceUsage, Option<&'static str>); 13] {
     let (counts, bounds, ids) = (state.counts(), state.bounds(), state.ids());
     let bound = |what, now: usize, limit, name| (ResourceUsage { what, now: now as u64, limit }, Some(name));
     let id = |what, next: u64, limit| (ResourceUsage { what, now: next.saturating_sub(1), limit }, None);
@@ -29,6 +29,7 @@ pub fn limits(state: &HubState) -> [(ResourceUsage, Option<&'static str>); 12] {
         bound("sites_bytes", state.sites().bytes() as usize, bounds.sites_bytes_max, "sites-bytes"),
         bound("tombstones", state.tombstones().len(), bounds.tombstones_max, "tombstones"),
         bound("authors", state.authors().len(), bounds.authors_max, "authors"),
+        bound("subscribers", state.listed_subscribers(), bounds.subscribers_max, "subscribers"),
         id("message_ids", ids.message, ids.message_max),
         id("user_ids", ids.user, bounds.user_id_max.into()),
     ]
@@ -47,6 +48,7 @@ pub fn full_quota(name: &str) -> v1::Problem {
     let effect = match name {
         "accounts" => "nobody can register",
         "sites" => "nobody can create a site",
+        "subscribers" => "nobody can subscribe to a forum",
         _ => "visitors are refused",
     };
     let text = format!(

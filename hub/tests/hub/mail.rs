@@ -217,6 +217,13 @@ async fn whoever_confirms_an_address_at_the_domain_that_the_owner_has_named_may_
     told(hub.http, &standing, "\"may_subscribe\":false").await;
     assert!(press(&hub, &link, "password=long-enough").await.contains("Your address is confirmed"));
     told(hub.http, &standing, "\"may_subscribe\":true,\"must_confirm\":false").await;
+
+    // Ann takes the only place that the quota has.
+    assert_eq!(ctl(&hub, "bounds set subscribers=1").await.0, 0);
+    told(hub.http, &format!("/confirm.php?callback=cb&uid=1&sub=team&ses={ann}"), "cb(\"192.").await;
+    told(hub.http, &subscribe, "cb(\"FAILURE\")").await;
+    assert!(ctl(&hub, "status").await.1.contains("nobody can subscribe"));
+    assert_eq!(ctl(&hub, "bounds set subscribers=2").await.0, 0);
     told(hub.http, &subscribe, "cb(\"192.").await;
     hub.stop().await;
     server.abort();

@@ -83,6 +83,8 @@ pub struct Bounds {
     pub tombstones_max: u64,
     /// Most entries in the index of authors.
     pub authors_max: u64,
+    /// Most subscribers, all forums together. Hubs check this before they propose a subscription.
+    pub subscribers_max: u64,
     /// The first message id given out.
     pub message_id_first: u32,
     /// The last message id that may be given out; `int_ssshout_id` is 32 bits wide.
@@ -161,6 +163,7 @@ impl Bounds {
         erase_within_ms: 24 * 3_600_000,
         tombstones_max: 16_000_000,
         authors_max: 16_000_000,
+        subscribers_max: 4_000_000,
         message_id_first: 2867,
         message_id_max: u32::MAX,
         user_id_first: 414,

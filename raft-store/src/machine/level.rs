@@ -171,11 +171,14 @@ pub const EARLY_BOUNDS_LAST: u32 = 32;
 const DRAFTING_BOUND: u32 = 40;
 /// The highest number of a bound that hubs know below [`ERASURE`].
 const SITES_BOUNDS_LAST: u32 = 42;
+/// The highest number of a bound that hubs know below [`SAFE_DEFAULTS`].
+const ERASURE_BOUNDS_LAST: u32 = 45;
 
 /// The level from which on hubs know the bound of this number.
 pub const fn of_bound(number: u32) -> u32 {
     match number {
         DRAFTING_BOUND => DRAFTS,
+        _ if number > ERASURE_BOUNDS_LAST && Settable::is_known(number) => SAFE_DEFAULTS,
         _ if number > SITES_BOUNDS_LAST && Settable::is_known(number) => ERASURE,
         _ if number > DRAFTING_BOUND && Settable::is_known(number) => SITES,
         _ if number > EARLY_BOUNDS_LAST && Settable::is_known(number) => LASTING_UPLOADS,

@@ -1,6 +1,6 @@
 //! Says how long the forums' lists are together, without a walk through the forums.
 
-use super::{state::HubState, subscribers::LISTED_MAX};
+use super::state::HubState;
 
 #[doc(hidden)]
 impl HubState {
@@ -14,8 +14,8 @@ impl HubState {
         self.forums.list_lengths().subscribers
     }
 
-    /// Returns how many entries they can have. Only each forum's list has a limit of its own.
-    pub fn listed_subscribers_max(&self) -> u64 {
-        self.bounds.forums_max.saturating_mul(LISTED_MAX as u64)
+    /// Returns whether the quota admits one more subscriber.
+    pub fn has_room_for_subscriber(&self) -> bool {
+        (self.listed_subscribers() as u64) < self.bounds.subscribers_max
     }
 }

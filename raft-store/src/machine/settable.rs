@@ -72,6 +72,7 @@ settable! {
     43 "erase-within" erase_within_ms: Ms 5_000, 366 * DAY_MS, "after how long what was deleted is in no file of a hub or a connected peer";
     44 "tombstones" tombstones_max: Unspecified 1_000, 1_000_000_000, "deletions that no backup or outdated copy undoes; above it further ones can be undone so";
     45 "authors" authors_max: Unspecified 1_000, 1_000_000_000, "pairs of a user and a forum in which they took part; above it erasures read more forums";
+    46 "subscribers" subscribers_max: Unspecified 1, 1_000_000_000, "subscriptions to all forums together; at the limit new ones are refused";
 }
 
 impl Settable {

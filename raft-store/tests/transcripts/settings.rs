@@ -173,6 +173,7 @@ fn what_a_group_begins_with_is_never_changed() {
             erase_within_ms: 86400000,
             tombstones_max: 16000000,
             authors_max: 16000000,
+            subscribers_max: 4000000,
             message_id_first: 2867,
             message_id_max: 4294967295,
             user_id_first: 414,

@@ -419,6 +419,7 @@ impl Accounts {
             let is_refused = |state: &HubState| {
                 let site = state.forum(forum).and_then(|forum| state.sites().of_forum(forum.key));
                 state.accounts().of_user(user_id).is_none()
+                    || !state.has_room_for_subscriber()
                     || !is_read_only
                         && site.is_some_and(|site| state.user_role(site, user_id) == SiteRole::Visitor)
             };
@@ -456,7 +457,7 @@ impl Accounts {
             });
             let (has_room, has_group) = held.await?;
             self.windows.require_confirmed_subscribers(forum)?;
-            if !has_room {
+            if !has_room || !self.log.read(HubState::has_room_for_subscriber) {
                 return Ok(Outcome::Failure.answer());
             }
             // Visitors write to the group: they know nobody by name.

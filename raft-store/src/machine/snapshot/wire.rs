@@ -283,6 +283,7 @@ bounds_frame! {
     "43" erase_within_ms,
     "44" tombstones_max,
     "45" authors_max,
+    "46" subscribers_max,
 }
 
 #[derive(Clone, PartialEq, Message)]
