@@ -1,4 +1,6 @@
 # One hub in a container, for Docker Compose and Podman Compose. docs/operators/install.md says how to start it.
+name: loop-server-p2p
+
 services:
   hub:
     build:
@@ -30,7 +32,10 @@ services:
       start_period: 2m
 
 volumes:
+  # Compose neither creates nor deletes an external volume. So it stops if the data is missing, and never begins an empty server.
   data:
+    name: ${VOLUME:-loop-server-p2p_data}
+    external: true
 
 # secrets:
 #   smtp-url:
