@@ -40,6 +40,7 @@ pub async fn examine(config: &HubConfig, env: &Environment, file: Option<&Path>)
         ops_listen: config.ops_listen,
         browsers_max: config.connections.browsers,
         certificate: config.https.files.clone(),
+        certificate_names: config.https.names.clone(),
         has_acme: config.https.acme.is_some(),
         mail_server: config.scripts.mail.as_ref().map(|mail| (mail.server.host.clone(), mail.server.port)),
         projection: config.projection.clone(),

@@ -4,6 +4,7 @@ use std::{net::IpAddr, path::Path, time::Duration};
 
 use loop_hub_ops::acme::AcmeConfig;
 use loop_net::tls::CertificateFiles;
+use url::{Host, Url};
 
 use super::{
     error::{ConfigError, invalid},
@@ -28,6 +29,8 @@ const DIRECTORY: &str = "https://acme-v02.api.letsencrypt.org/directory";
 pub struct HttpsConfig {
     /// The certificate; `None`: they are served by HTTP, unless a proxy does better.
     pub files: Option<CertificateFiles>,
+    /// The certificate must be for one of these hosts. The list is empty if no option says by which name browsers come.
+    pub names: Vec<String>,
     /// Who gives it; `None`: somebody else sees to that.
     pub acme: Option<AcmeConfig>,
     /// For how long those that came by HTTPS ask the same host for nothing else; `None`: they are told nothing.
@@ -58,7 +61,7 @@ impl HttpsConfig {
                 locks_nobody_out(options, is_known).then_some(HSTS_USUALLY)
             }
         };
-        Ok(Self { files, acme, hsts })
+        Ok(Self { files, names: names(options, at), acme, hsts })
     }
 
     /// The options that lead to it, and `others`.
@@ -103,6 +106,20 @@ fn acme(options: &Options, at: &str) -> Result<Option<AcmeConfig>, ConfigError> 
         return invalid("--acme-directory is no address that begins with https://");
     }
     Ok(Some(AcmeConfig { name: name.to_owned(), directory: directory.to_owned() }))
+}
+
+/// Returns the hosts of the hub's own address and of `--public-url`. A proxy may serve either of them with a certificate of its own.
+fn names(options: &Options, at: &str) -> Vec<String> {
+    let urls = [Some(format!("https://{at}")), options.public_url.clone()];
+    let hosts: Vec<Host> =
+        urls.iter().flatten().filter_map(|url| Some(Url::parse(url).ok()?.host()?.to_owned())).collect();
+    // A bare IP address may be only the one on which the hub listens.
+    if !hosts.iter().any(|host| matches!(host, Host::Domain(_))) {
+        return Vec::new();
+    }
+    let mut names: Vec<String> = hosts.iter().map(|host| host.to_string().replace(['[', ']'], "")).collect();
+    names.dedup();
+    names
 }
 
 fn files(options: &Options) -> Result<Option<CertificateFiles>, ConfigError> {
@@ -159,6 +176,19 @@ mod tests {
         assert!(read(&both, "hub1.example:443").unwrap_err().contains("--tls-key"));
         let alone = Options { acme_directory: Some(DIRECTORY.into()), ..Options::default() };
         assert!(read(&alone, "hub1.example:443").unwrap_err().contains("give that too"));
+    }
+
+    #[test]
+    fn a_certificate_is_checked_for_the_names_that_the_options_state() {
+        for (at, public_url, expected) in [
+            ("hub1.example:443", None, "hub1.example"),
+            ("hub1.example:443", Some("https://hub1.example/"), "hub1.example"),
+            ("[::1]:8443", Some("https://chat.example"), "::1 chat.example"),
+            ("0.0.0.0:443", None, ""),
+        ] {
+            let options = Options { public_url: public_url.map(Into::into), ..Options::default() };
+            assert_eq!(names(&options, at).join(" "), expected);
+        }
     }
 
     #[test]

@@ -66,7 +66,17 @@ fn certificate(https: &Https, is_given: bool, now_s: u64) -> Option<String> {
         );
     }
     let Line { verdict, said, remedy, .. } = lifetime_left(https.good_from(), until_s, now_s);
-    (verdict != Verdict::Fine).then(|| format!("the certificate for browsers: {said}; {remedy}"))
+    if verdict != Verdict::Fine {
+        return Some(format!("the certificate for browsers: {said}; {remedy}"));
+    }
+    if let Some(why) = https.refusal() {
+        return Some(format!(
+            "browsers refuse this hub's certificate, because {why}: replace its files, or correct --domain or --public-url"
+        ));
+    }
+    https.why_files_are_unusable().map(|why| {
+        format!("the hub keeps its former certificate for browsers, but its next start has only the files, so replace them: {why}")
+    })
 }
 
 #[cfg(test)]
@@ -82,7 +92,7 @@ mod tests {
         let [certificate, key] = ["fullchain.pem", "privkey.pem"].map(|name| folder.path().join(name));
         let files = CertificateFiles { certificate, key };
         files.make_sure("chat.example").unwrap();
-        let https = Https::open(files).unwrap();
+        let https = Https::open(files.clone(), Vec::new(), Io::system()).unwrap();
         let until_s = https.good_until().unwrap();
         let told = |is_given, now_s| super::certificate(&https, is_given, now_s).unwrap_or_default();
 
@@ -90,6 +100,12 @@ mod tests {
         assert!(told(true, until_s - 15 * DAY_S).contains("no authority has given"));
         assert!(told(false, until_s - 3 * DAY_S).contains("ends in 3 days"));
         assert!(told(false, until_s + DAY_S).contains("browsers refuse it"));
+
+        let elsewhere = Https::open(files.clone(), vec!["shop.example".to_owned()], Io::system()).unwrap();
+        assert!(super::certificate(&elsewhere, false, 0).unwrap().contains("does not list shop.example"));
+        std::fs::write(&files.key, "").unwrap();
+        https.look().unwrap_err();
+        assert!(told(false, until_s - 15 * DAY_S).contains("privkey.pem"), "the next start would fail");
 
         let recorder = metrics_exporter_prometheus::PrometheusBuilder::new().build_recorder();
         metrics::with_local_recorder(&recorder, || told(true, until_s));

@@ -61,7 +61,7 @@ impl Ports {
         }
         let peers = bind(io, "--grpc-listen", config.grpc_listen).await?;
         let operators = bind_operators(io, config).await?;
-        let https = open_https(&config.https)
+        let https = open_https(&config.https, io)
             .map_err(|error| HubError::Serve(format!("the certificate for browsers: {error}")))?;
         if let Some(https) = &https {
             browsers = browsers.into_iter().map(|acceptor| https.on(acceptor)).collect();
@@ -75,13 +75,13 @@ impl Ports {
     }
 }
 
-fn open_https(config: &HttpsConfig) -> io::Result<Option<Https>> {
+fn open_https(config: &HttpsConfig, io: &Io) -> io::Result<Option<Https>> {
     let Some(files) = &config.files else { return Ok(None) };
     if let Some(acme) = &config.acme {
         // An authority gives one only to whom it can reach by HTTPS.
         files.make_sure(&acme.name)?;
     }
-    Https::open(files.clone()).map(Some)
+    Https::open(files.clone(), config.names.clone(), io.clone()).map(Some)
 }
 
 async fn bind(io: &Io, flag: &'static str, addr: SocketAddr) -> Result<Box<dyn Acceptor>, HubError> {

@@ -20,6 +20,8 @@ pub struct DoctorConfig {
     pub browsers_max: usize,
     /// The certificate for browsers.
     pub certificate: Option<CertificateFiles>,
+    /// That certificate must be for one of these hosts, unless there are none.
+    pub certificate_names: Vec<String>,
     /// Whether the hub gets that certificate by ACME.
     pub has_acme: bool,
     /// The SMTP server.

@@ -187,6 +187,10 @@ fn certificate(config: &DoctorConfig, now_s: u64) -> Option<Line> {
             "there is none yet; once the hub runs, it has an authority give it one",
         ));
     }
+    if let Some(why) = files.refusal(&config.certificate_names, now_s).filter(|_| !is_given) {
+        let remedy = "replace its files, which a running hub takes by itself";
+        return Some(Line::wrong(CERTIFICATE, format!("browsers refuse it: {why}"), remedy));
+    }
     if files.is_self_made() != Ok(true) {
         return Some(match (files.good_from(), files.good_until()) {
             (Ok(from_s), Ok(until_s)) => lifetime_left(from_s, until_s, now_s),

@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use loop_proto::time::LAST_SECOND;
+use loop_proto::time::{LAST_SECOND, spelt};
 use parking_lot::{Mutex, RwLock};
 use rustls::{
     CertificateError, RootCertStore, ServerConfig,
@@ -24,7 +24,10 @@ use super::{
     self_made,
     server::Server,
 };
-use crate::{io::Acceptor, paths, private_file};
+use crate::{
+    io::{Acceptor, Io},
+    paths, private_file,
+};
 
 /// How often it is looked whether the files have changed.
 const LOOK_EVERY: Duration = Duration::from_secs(10);
@@ -73,17 +76,19 @@ impl CertificateFiles {
         is_self_made(&self.own()?)
     }
 
+    /// Returns why browsers would refuse the certificate at this time, if they come by one of `names`.
+    pub fn refusal(&self, names: &[String], now_s: u64) -> Option<String> {
+        self.own().map_or_else(Some, |own| refusal(&own, names, now_s))
+    }
+
     /// Whether an authority should be asked for another one for `name`: at the latest when a third of this one's time is left.
     pub fn is_due(&self, name: &str, now_s: u64) -> bool {
         let look = || {
-            let (own, told) = (self.own()?, |error: rustls::Error| error.to_string());
-            let name = ServerName::try_from(name).map_err(|error| error.to_string())?;
-            let is_named =
-                verify_server_name(&ParsedCertificate::try_from(&own).map_err(told)?, &name).is_ok();
+            let own = self.own()?;
             let from = good_from(&own)?;
             let until = good_until(&own)?.unwrap_or(LAST_SECOND);
             let is_old = now_s >= until - until.saturating_sub(from) / 3;
-            Ok::<_, String>(is_old || !is_named || is_self_made(&own)?)
+            Ok::<_, String>(is_old || !is_for(&own, name) || is_self_made(&own)?)
         };
         look().unwrap_or(true)
     }
@@ -126,6 +131,29 @@ impl CertificateFiles {
         let key = PrivateKeyDer::from_pem_slice(key).map_err(|error| format!("{key_at}: {error}"))?;
         let certified = CertifiedKey::from_der(chain, key, &provider());
         certified.map_err(|error| format!("{chain_at} and {key_at}: {error}"))
+    }
+}
+
+fn is_for(own: &CertificateDer<'_>, name: &str) -> bool {
+    let (Ok(own), Ok(name)) = (ParsedCertificate::try_from(own), ServerName::try_from(name)) else {
+        return false;
+    };
+    verify_server_name(&own, &name).is_ok()
+}
+
+/// Returns why browsers would refuse a certificate. Any one of `names` will do, and without names only its time counts.
+fn refusal(own: &CertificateDer<'_>, names: &[String], now_s: u64) -> Option<String> {
+    let from_s = good_from(own).unwrap_or(0);
+    let until_s = good_until(own).ok().flatten().unwrap_or(u64::MAX);
+    let spell = |seconds: u64| spelt(Duration::from_secs(seconds));
+    if !names.is_empty() && !names.iter().any(|name| is_for(own, name)) {
+        Some(format!("its subjectAltName does not list {}", names.join(" or ")))
+    } else if now_s < from_s {
+        Some(format!("it only becomes valid in {}", spell(from_s - now_s)))
+    } else if now_s > until_s {
+        Some(format!("it ended {} ago", spell(now_s - until_s)))
+    } else {
+        None
     }
 }
 
@@ -174,30 +202,69 @@ fn wrong_with(
 /// What is shown now.
 struct Newest {
     files: CertificateFiles,
+    /// Browsers come by one of these host names.
+    names: Vec<String>,
+    io: Io,
     /// What was in them when the certificate was loaded. Locked while somebody looks there.
     known: Mutex<Texts>,
     certificate: RwLock<Arc<CertifiedKey>>,
+    /// This says why the last look has not taken what is in the files.
+    unusable: Mutex<Option<String>>,
     /// To an authority that wants to see whose name this is.
     proof: RwLock<Option<Arc<CertifiedKey>>>,
 }
 
 impl Newest {
-    fn open(files: CertificateFiles) -> Result<Arc<Self>, String> {
+    fn open(files: CertificateFiles, names: Vec<String>, io: Io) -> Result<Arc<Self>, String> {
         let texts = files.read()?;
         let certificate = RwLock::new(Arc::new(files.certified(&texts)?));
-        Ok(Arc::new(Self { files, known: Mutex::new(texts), certificate, proof: RwLock::default() }))
+        let known = Mutex::new(texts);
+        Ok(Arc::new(Self {
+            files,
+            names,
+            io,
+            known,
+            certificate,
+            unusable: Mutex::default(),
+            proof: RwLock::default(),
+        }))
     }
 
-    /// Shows what is in the files now; whether that is something else.
+    /// Shows what is in the files now, unless that is worse. Returns whether it is something else.
     fn look(&self) -> Result<bool, String> {
         let mut known = self.known.lock();
+        let loaded = self.load(&mut known);
+        *self.unusable.lock() = loaded.clone().err();
+        loaded
+    }
+
+    fn load(&self, known: &mut Texts) -> Result<bool, String> {
         let texts = self.files.read()?;
         if texts == *known {
             return Ok(false);
         }
-        *self.certificate.write() = Arc::new(self.files.certified(&texts)?);
+        let new = self.files.certified(&texts)?;
+        if let Some(why) = self.why_worse(&new) {
+            return Err(format!("{}: {why}", self.files.certificate.display()));
+        }
+        *self.certificate.write() = Arc::new(new);
         *known = texts;
         Ok(true)
+    }
+
+    /// Returns why browsers would refuse a new certificate, unless they refuse the present one too.
+    fn why_worse(&self, new: &CertifiedKey) -> Option<String> {
+        let shown = self.certificate.read().clone();
+        let (shown, new) = shown.cert.first().zip(new.cert.first())?;
+        if self.refusal(shown).is_some() {
+            return None;
+        }
+        let loses_authority = is_self_made(new) == Ok(true) && is_self_made(shown) == Ok(false);
+        self.refusal(new).or_else(|| loses_authority.then(|| "no authority has signed it".to_owned()))
+    }
+
+    fn refusal(&self, own: &CertificateDer<'_>) -> Option<String> {
+        refusal(own, &self.names, self.io.now_ms() / 1000)
     }
 }
 
@@ -225,9 +292,9 @@ pub struct Https {
 }
 
 impl Https {
-    /// By these files, also when they have changed. Must be called within a tokio runtime.
-    pub fn open(files: CertificateFiles) -> io::Result<Self> {
-        let newest = Newest::open(files).map_err(io::Error::other)?;
+    /// Serves browsers that come by one of `names`, and follows changes of the files. Must be called within a tokio runtime.
+    pub fn open(files: CertificateFiles, names: Vec<String>, io: Io) -> io::Result<Self> {
+        let newest = Newest::open(files, names, io).map_err(io::Error::other)?;
         tokio::spawn(follow(Arc::downgrade(&newest)));
         let mut config = ServerConfig::builder_with_provider(provider())
             .with_safe_default_protocol_versions()
@@ -254,6 +321,17 @@ impl Https {
     pub fn is_self_made(&self) -> bool {
         let shown = self.newest.certificate.read().clone();
         shown.cert.first().is_some_and(|own| is_self_made(own) == Ok(true))
+    }
+
+    /// Returns why browsers refuse the certificate that they are shown.
+    pub fn refusal(&self) -> Option<String> {
+        let shown = self.newest.certificate.read().clone();
+        self.newest.refusal(shown.cert.first()?)
+    }
+
+    /// Returns why the certificate in the files is not the one that is shown. The next start has only the files.
+    pub fn why_files_are_unusable(&self) -> Option<String> {
+        self.newest.unusable.lock().clone()
     }
 
     /// Shows what is in the files now, without waiting until somebody looks there.
@@ -379,6 +457,46 @@ mod tests {
         assert_eq!(CertificateFiles { certificate, key }.good_until(), Ok(Some(1_772_323_200)));
     }
 
+    #[tokio::test]
+    async fn a_certificate_that_browsers_would_refuse_does_not_replace_one_that_they_take() {
+        let folder = tempfile::tempdir().unwrap();
+        let [certificate, key] = ["fullchain.pem", "privkey.pem"].map(|name| folder.path().join(name));
+        let files = CertificateFiles { certificate, key };
+        let [authority, own] = [(); 2].map(|()| KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).unwrap());
+        let authority = CertifiedIssuer::self_signed(CertificateParams::default(), authority).unwrap();
+        let issue = |name: &str, from: i32, until: i32, is_signed: bool| {
+            let mut params = CertificateParams::new(vec![name.to_owned()]).unwrap();
+            params.not_before = date_time_ymd(from, 1, 1);
+            params.not_after = date_time_ymd(until, 1, 1);
+            let issued =
+                if is_signed { params.signed_by(&own, &*authority) } else { params.self_signed(&own) };
+            files.replace(&issued.unwrap().pem(), &own.serialize_pem()).unwrap();
+        };
+        let open = || Https::open(files.clone(), vec!["chat.example".to_owned()], Io::system()).unwrap();
+        issue("chat.example", 2020, 3000, true);
+        let https = open();
+
+        for (name, from, until, is_signed, why) in [
+            ("shop.example", 2020, 3000, true, "does not list chat.example"),
+            ("chat.example", 2999, 3000, true, "only becomes valid in"),
+            ("chat.example", 2020, 2021, true, "it ended"),
+            ("chat.example", 2020, 3000, false, "no authority"),
+        ] {
+            issue(name, from, until, is_signed);
+            assert!(https.look().unwrap_err().contains(why), "{why}");
+            assert!(https.why_files_are_unusable().unwrap().contains(why), "{why}");
+            assert_eq!((https.refusal(), https.is_self_made()), (None, false), "{why}");
+            assert_eq!(open().refusal().is_some(), is_signed, "a start has no other certificate: {why}");
+        }
+        issue("*.example.org", 2020, 3000, true);
+        let started_wrong = open();
+        issue("chat.example", 2021, 3000, true);
+        for https in [https, started_wrong] {
+            https.look().unwrap();
+            assert_eq!((https.refusal(), https.why_files_are_unusable()), (None, None));
+        }
+    }
+
     #[tokio::test(start_paused = true)]
     async fn a_renewed_certificate_is_taken_once_it_is_whole() {
         let folder = tempfile::tempdir().unwrap();
@@ -399,7 +517,7 @@ mod tests {
         write(&files.key, &key);
         files.check().unwrap();
 
-        let newest = Newest::open(files.clone()).unwrap();
+        let newest = Newest::open(files.clone(), Vec::new(), Io::system()).unwrap();
         tokio::spawn(follow(Arc::downgrade(&newest)));
         let shown = || newest.certificate.read().cert[0].clone();
         let (second, chain, key) = renew();
@@ -414,7 +532,11 @@ mod tests {
         assert_eq!((newest.look(), newest.look()), (Ok(true), Ok(false)), "each is loaded once");
         assert_eq!(shown(), third);
 
-        let server = Server::new(Https::open(files).unwrap().config, PlainText::OnThisMachine, REFUSAL);
+        let server = Server::new(
+            Https::open(files, Vec::new(), Io::system()).unwrap().config,
+            PlainText::OnThisMachine,
+            REFUSAL,
+        );
         let ((browser, hub), from) = (duplex(64 << 10), "192.0.2.1:5".parse().unwrap());
         let client = Client::new(authority.key(), PlainText::Never);
         let (greeted, secure) = tokio::join!(server.greet(Box::new(hub), from), client.secure(browser));

@@ -125,7 +125,11 @@ async fn whoever_takes_the_port_for_browsers_for_that_of_hubs_is_told_so() {
     let [certificate, key] = ["fullchain.pem", "privkey.pem"].map(|name| folder.path().join(name));
     let files = CertificateFiles { certificate, key };
     files.make_sure("chat.example").unwrap();
-    let handshake = Https::open(files).unwrap().on(Box::new(Quiet)).handshake().expect("it speaks TLS");
+    let handshake = Https::open(files, Vec::new(), Io::system())
+        .unwrap()
+        .on(Box::new(Quiet))
+        .handshake()
+        .expect("it speaks TLS");
     let (ours, theirs) = duplex(64 << 10);
     let peer = Client::new(group("the secret of this group").key(), PlainText::Never);
     let (from, theirs) = (ELSEWHERE.parse().unwrap(), Box::new(theirs));
