@@ -66,7 +66,8 @@ struct Cli {
     #[arg(long)]
     check: bool,
     /// A file outside the data folder that the hub writes when it starts. While it exists, the hub refuses to begin a new server
-    /// in an empty data folder, as after a disk was not mounted. This option has no place in the TOML file
+    /// in an empty data folder, as after a disk was not mounted. This option has no place in the TOML file [default for a public
+    /// server: a file in ~/.local/state/loop-hub]
     #[arg(long, value_name = "FILE", env = "LOOP_HUB_STARTED_FILE")]
     started_file: Option<PathBuf>,
     #[command(flatten)]
@@ -212,6 +213,9 @@ fn try_main() -> anyhow::Result<ExitCode> {
     }
     log_filter::start_log(&filter, format).with_context(|| format!("--log {:?}", config.log))?;
     log_doubts(&config.data_dir);
+    if started_file.is_none() && config.is_public() {
+        started_file::note_by_default(&config.data_dir);
+    }
     let metrics =
         PrometheusBuilder::new().set_buckets(&SECONDS).and_then(PrometheusBuilder::install_recorder);
     let metrics = metrics.context("cannot set up metrics")?;
@@ -344,8 +348,8 @@ fn read(
         options = options.or(Options::from_classic(path, id, join_token)?.into());
     }
     let dir = data_dir(&options);
-    if let Some(file) = started_file {
-        started_file::check(file, &options)?;
+    if let Some(file) = started_file.map(Path::to_owned).or_else(|| started_file::default_for(&dir)) {
+        started_file::check(&file, &options)?;
     }
     if !is_dry_run {
         check_folder(&dir)?;

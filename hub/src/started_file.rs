@@ -1,12 +1,29 @@
 //! Keeps a server that has had data from starting as a new one, for example while its disk is not mounted.
 //!
-//! The *started file* lies outside the data folder. Its existence says that this machine has run a hub before.
+//! The *started file* lies outside the data folder. Its existence says that this machine has run a hub before. Unless
+//! `--started-file` names it, a public server has one for its data folder among its user's state files.
 
-use std::{fs, path::Path};
+use std::{
+    env, fs,
+    path::{self, Path, PathBuf},
+};
 
 use anyhow::{Context, ensure};
+use data_encoding::HEXLOWER;
 use loop_hub::config::{Options, data_dir};
 use loop_proto::hub_folder::{FORMAT_FILE, LOG_FOLDER};
+use sha2::{Digest, Sha256};
+
+/// Returns where the started file of this data folder is by default. There is no such place if it would vanish with the data.
+#[expect(clippy::disallowed_methods, reason = "the XDG specification names the folder by a variable")]
+pub fn default_for(data_dir: &Path) -> Option<PathBuf> {
+    let state_home = env::var_os("XDG_STATE_HOME").map(PathBuf::from).filter(|folder| folder.is_absolute());
+    let state_home = state_home.or_else(|| Some(env::home_dir()?.join(".local/state")))?;
+    let data_dir: PathBuf = path::absolute(data_dir).ok()?.components().collect();
+    let hash = Sha256::digest(data_dir.as_os_str().as_encoded_bytes());
+    let file = state_home.join("loop-hub").join(format!("started-{}", HEXLOWER.encode(&hash[..8])));
+    (!file.starts_with(data_dir)).then_some(file)
+}
 
 /// Fails if a server would be founded in place of the one that has run here.
 pub fn check(file: &Path, options: &Options) -> anyhow::Result<()> {
@@ -33,5 +50,13 @@ pub fn note(file: &Path) -> anyhow::Result<()> {
         return Ok(());
     }
     let text = "While this file exists, loop-hub refuses to begin a new server in an empty data folder.\n";
-    fs::write(file, text).with_context(|| format!("cannot write --started-file {}", file.display()))
+    let written = file.parent().map_or(Ok(()), fs::create_dir_all).and_then(|()| fs::write(file, text));
+    written.with_context(|| format!("cannot write --started-file {}", file.display()))
+}
+
+/// Gives a public server its default started file. A user without a home can still run a hub, so a failure is only logged.
+pub fn note_by_default(data_dir: &Path) {
+    if let Some(Err(error)) = default_for(data_dir).map(|file| note(&file)) {
+        tracing::warn!("this hub would take a missing data folder for a first start: {error:#}");
+    }
 }

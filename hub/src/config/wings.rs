@@ -22,7 +22,7 @@ impl HubConfig {
     }
 
     /// Returns whether other machines are meant to reach this hub's port for browsers, directly or through a proxy.
-    pub(crate) fn is_public(&self) -> bool {
+    pub fn is_public(&self) -> bool {
         let has_public_name = |url: &str| authority(url).is_some_and(|authority| !is_this_machine(authority));
         !self.http_listen.ip().is_loopback() || has_public_name(&self.public_url())
     }
