@@ -211,6 +211,12 @@ impl Parts {
             spawn(keep_metrics_small(metrics)),
             spawn(membership.clone().follow()),
             spawn(membership.clone().watch_disk(self.env.clone())),
+            spawn(raft::try_writes(
+                self.config.data_dir.clone(),
+                self.env.sink(),
+                self.raft.clone(),
+                self.log.clone(),
+            )),
             spawn(membership.clone().place_leader()),
             spawn(membership.settle()),
             spawn(membership::finish_joint_config(self.changes.clone(), self.raft.clone())),

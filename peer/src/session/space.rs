@@ -5,13 +5,14 @@ use std::{
     path::{Path, PathBuf},
     sync::{
         Arc,
-        atomic::{AtomicBool, AtomicU64, Ordering},
+        atomic::{AtomicBool, AtomicI32, AtomicU64, Ordering},
     },
     time::Duration,
 };
 
 use loop_net::disk;
 use loop_proto::disk_space::images_level;
+use rustix::io::Errno;
 use tokio::time::{Instant, sleep};
 
 use super::content::Content;
@@ -40,6 +41,8 @@ const COUNTED_FROM: u64 = 64 << 10;
 const WALK_EVERY: Duration = Duration::from_secs(2);
 /// A pause of so many times its length follows each walk.
 const PAUSE_FACTOR: u32 = 100;
+/// A trial write wakes the disk, so it is rarer than a walk.
+const TRY_WRITES_EVERY: Duration = Duration::from_secs(30);
 
 /// The disk.
 pub struct Space {
@@ -48,6 +51,7 @@ pub struct Space {
     /// What the volunteer gives.
     pub limits: Limits,
     is_short: AtomicBool,
+    write_errno: AtomicI32,
     backend: Arc<dyn Backend>,
     files: Content,
     /// Bytes of all else in the folder, as of the last walk.
@@ -63,6 +67,7 @@ impl Space {
             disk,
             limits: config.limits,
             is_short: AtomicBool::new(false),
+            write_errno: AtomicI32::new(0),
             backend,
             files,
             other_bytes: AtomicU64::new(0),
@@ -71,7 +76,13 @@ impl Space {
 
     /// Measures the folder again and again, and keeps the database's slack within the limit. Never ends.
     pub async fn watch(self: Arc<Self>, blocking: Blocking) {
+        let mut tried_at = Instant::now();
         loop {
+            if self.write_errno() != 0 || tried_at.elapsed() >= TRY_WRITES_EVERY {
+                let space = Arc::clone(&self);
+                blocking.run(move || space.try_writes()).await;
+                tried_at = Instant::now();
+            }
             let (space, began_at) = (Arc::clone(&self), Instant::now());
             blocking
                 .run(move || space.other_bytes.store(other_bytes(&space.folder), Ordering::Relaxed))
@@ -81,6 +92,28 @@ impl Space {
             blocking.run(move || space.limit_slack()).await;
             sleep(pause).await;
         }
+    }
+
+    /// Tries to write into each folder, and logs when that begins or ceases to fail.
+    fn try_writes(&self) {
+        let folders = ["", "content", loop_proto::archive::FOLDER].map(|name| self.folder.join(name));
+        let failure = folders.iter().find_map(|folder| Some((folder, disk::try_write(folder).err()?)));
+        let errno = failure
+            .as_ref()
+            .map_or(0, |(_, error)| Errno::from_io_error(error).unwrap_or(Errno::IO).raw_os_error());
+        if self.write_errno.swap(errno, Ordering::Relaxed) == errno {
+            return;
+        }
+        if let Some((folder, error)) = failure {
+            tracing::warn!("writes to {} fail: {}", folder.display(), disk::describe_failure(&error));
+        } else {
+            tracing::info!("writes to the data folder work again");
+        }
+    }
+
+    /// Returns the system's error for the last trial write, or 0 if it has succeeded.
+    pub fn write_errno(&self) -> i32 {
+        self.write_errno.load(Ordering::Relaxed)
     }
 
     /// A nearly full disk limits the log too, because moving the log into the database takes free space.
@@ -129,15 +162,15 @@ impl Space {
     pub fn look(&self) -> Option<u64> {
         let DiskSpace { total, free } = (self.disk)(&self.folder)?;
         let kept_free = self.limits.kept_free(total);
-        let is_short =
-            disk::is_short(&self.folder, free, kept_free, self.is_short(), "more forums and files");
+        let was_short = self.is_short.load(Ordering::Relaxed);
+        let is_short = disk::is_short(&self.folder, free, kept_free, was_short, "more forums and files");
         self.is_short.store(is_short, Ordering::Relaxed);
         Some(free)
     }
 
-    /// Whether they were too few when it was looked last.
+    /// Returns whether the disk takes no more forums and files, because too few bytes are free or because writes fail.
     pub fn is_short(&self) -> bool {
-        self.is_short.load(Ordering::Relaxed)
+        self.is_short.load(Ordering::Relaxed) || self.write_errno() != 0
     }
 
     /// Whether so many bytes more leave free what is to stay free.

@@ -544,6 +544,7 @@ impl<'a> Worker<'a> {
             seeding: self.peer.seeding.progress(),
             free_bytes: self.free_bytes,
             disk_short: self.peer.transfer.space.is_short(),
+            write_errno: self.peer.transfer.space.write_errno(),
             image_room: Some(self.peer.transfer.space.image_room(self.disk_bytes)),
             disk_limit: self.disk_limit,
             file_bytes: self.peer.reader.content().store.disk_bytes(),

@@ -1,6 +1,9 @@
-//! Watches how much is free of a disk, and says when that is too little. What is too little is decided in `loop_proto::disk_space`.
+//! Finds out whether a disk takes more data. `loop_proto::disk_space` decides how much free space is too little.
 
-use std::{io, path::Path};
+use std::{
+    io::{self, Write},
+    path::Path,
+};
 
 use loop_proto::disk_space;
 
@@ -8,6 +11,30 @@ use loop_proto::disk_space;
 pub fn free(path: &Path) -> io::Result<u64> {
     let disk = rustix::fs::statvfs(path)?;
     Ok(disk.f_bavail.saturating_mul(disk.f_frsize))
+}
+
+/// Writes a file without a name into a folder, and syncs it.
+///
+/// Free bytes say nothing of inodes, quotas, permissions, a read-only mount or a failing device. A real write meets all of them.
+/// A missing folder is no failure, because a program makes its folders when it needs them.
+pub fn try_write(folder: &Path) -> io::Result<()> {
+    let mut file = match tempfile::tempfile_in(folder) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+        file => file?,
+    };
+    file.write_all(&[1; 4096])?;
+    file.sync_data()
+}
+
+/// Says why a write has failed. The system's own words for a lack of inodes or quota send people looking for free bytes.
+pub fn describe_failure(error: &io::Error) -> String {
+    match error.kind() {
+        io::ErrorKind::StorageFull => {
+            "the disk has no bytes or no inodes left (`df` and `df -i` say which)".to_owned()
+        }
+        io::ErrorKind::QuotaExceeded => "the disk quota of the program's user is used up".to_owned(),
+        _ => error.to_string(),
+    }
 }
 
 /// Whether the disk that `folder` is on is short of space. Says so when it has become that, and when it is so no more. `what` is not taken

@@ -119,6 +119,8 @@ kinds! {
         "a connected peer does not answer";
     PeerWithoutDatabase = "peer_without_database", Urgent, CheckPeers, "hubctl peers",
         "a peer cannot read its database";
+    PeerCannotWrite = "peer_cannot_write", Urgent, CheckPeers, "hubctl peers",
+        "a peer cannot write to its disk";
     PeerAhead = "peer_ahead", NotUrgent, CheckPeers, "hubctl peers",
         "a peer has followed a newer copy of this server";
     PeerTrafficLimit = "peer_traffic_limit", NotUrgent, AddPeer, "hubctl invite",

@@ -164,11 +164,43 @@ async fn a_hub_repairs_its_snapshot_and_raises_no_alarm_for_a_short_stall() -> R
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn status_says_when_writes_fail_on_a_disk_with_free_bytes() -> Result<()> {
+    let hub = Installation::standalone().await?;
+    let says = async |words: &str| {
+        eventually(words, PATIENCE, || async {
+            let status = hub.hubctl("status").await?;
+            ensure!(
+                status.out.split_whitespace().collect::<Vec<_>>().join(" ").contains(words),
+                "{status:?}"
+            );
+            Ok(())
+        })
+        .await;
+    };
+    says("all is well").await;
+
+    // Permissions would not stop root, but a file in place of a folder does.
+    let folders = ["snapshots", "anchor/content"].map(|name| hub.data_dir().join(name));
+    for folder in &folders {
+        fs::create_dir_all(folder)?;
+        fs::rename(folder, folder.with_extension("aside"))?;
+        fs::write(folder, "")?;
+    }
+    says("snapshots fail").await;
+    says("cannot write to its data folder").await;
+    assert_exit(&hub, "status", 5, "images").await?;
+
+    for folder in &folders {
+        fs::remove_file(folder)?;
+        fs::rename(folder.with_extension("aside"), folder)?;
+    }
+    says("all is well").await;
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_server_that_has_run_before_does_not_begin_anew_by_accident() -> Result<()> {
-    let outside = tempfile::tempdir()?;
-    let started_file = outside.path().join("started");
-    let mut hub =
-        Installation::hub()?.with(&format!("--standalone --started-file {}", started_file.display()));
+    let mut hub = Installation::hub()?.with("--standalone --public-url https://chat.example.org");
     assert!(hub.starts().await?);
     hub.kill().await?;
 
@@ -177,7 +209,7 @@ async fn a_server_that_has_run_before_does_not_begin_anew_by_accident() -> Resul
     assert!(!hub.starts().await? && hub.log().contains("check that its disk is mounted"), "{}", hub.log());
     assert_eq!(fs::read_dir(hub.data_dir())?.count(), 0);
 
-    fs::remove_file(started_file)?;
+    fs::remove_file(hub.log().split_whitespace().last().context("the hub has said nothing")?)?;
     assert!(hub.starts().await?);
     assert_exit(&hub, "status", 0, "this server is new").await
 }

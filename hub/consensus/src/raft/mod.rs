@@ -11,6 +11,7 @@ mod stall;
 mod succession;
 mod timers;
 mod timing;
+mod trial_writes;
 mod voter_logs;
 
 pub use loop_raft_store::raft_node::HubRaftNode;
@@ -25,4 +26,5 @@ pub use succession::{Elections, is_majority, succeed};
 pub(crate) use timers::may_send_heartbeats;
 pub use timers::{elect_on_timeout, send_heartbeats};
 pub use timing::RaftTiming;
+pub use trial_writes::try_writes;
 pub use voter_logs::VoterLogs;

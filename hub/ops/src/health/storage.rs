@@ -1,9 +1,12 @@
 //! What status says of disk limits: where the data is, how much room is left, and why nothing can move.
 
+use std::io;
+
 use loop_hub_fleet::placement::space::{Space, Watermark, are_enough};
+use loop_net::disk::describe_failure;
 use loop_proto::{
     ids::PeerId,
-    problems::{Extent, Kind, Request},
+    problems::{Extent, Kind, Request, Urgency},
     uploads::UPLOAD_BYTES_MAX,
     v1,
 };
@@ -82,6 +85,7 @@ impl Health {
     /// Warns of peers near their limits. That is urgent once something is refused.
     pub(super) fn add_storage(&self, report: &mut Report) {
         gauge!("loop_volunteer_only_bytes").set(self.storage().volunteer_only_bytes as f64);
+        report.add(self.failing_disks());
         let disks = self.peer_disks();
         let mut crowded: Vec<&Disk> =
             disks.iter().filter(|disk| disk.space.has_reached(Watermark::Warning)).collect();
@@ -110,6 +114,28 @@ impl Health {
             None => Kind::PeersFilling.problem(format!("disk space is running out: {facts}")),
         };
         report.add([problem.about(crowded[0].peer.id)]);
+    }
+
+    /// Names the peers whose writes fail. The server does without one volunteer, and must not be alarmed by a stranger's word.
+    fn failing_disks(&self) -> Vec<v1::Problem> {
+        let everyone = self.mesh.presence.everyone();
+        let mut failing: Vec<(Peer, i32)> = self.log.read(|state| {
+            let failing = everyone.iter().filter_map(|(peer, at)| {
+                let errno = Some(at.status()?.write_errno).filter(|errno| *errno != 0)?;
+                Some((state.peer(*peer)?.clone(), errno))
+            });
+            failing.collect()
+        });
+        failing.sort_by_key(|(peer, _)| !peer.is_trusted());
+        let problem = |(peer, errno): (Peer, i32)| {
+            let urgency = if peer.is_trusted() { Urgency::Urgent } else { Urgency::NotUrgent };
+            let name = NamedPeer(peer.id, peer.name);
+            let cause = describe_failure(&io::Error::from_raw_os_error(errno));
+            let text =
+                format!("{name} cannot write to its data folder, and takes no new forums or images: {cause}");
+            Kind::PeerCannotWrite.problem(text).about(peer.id).with_urgency(urgency)
+        };
+        failing.into_iter().take(NAMED_MAX).map(problem).collect()
     }
 
     fn why_crowded(&self, disks: &[Disk]) -> &'static str {
