@@ -79,6 +79,7 @@ const ADDED_METHODS: &[&str] = &[
     "read_content",
     "check_forum",
     "check_files",
+    "check_peers",
     "list_sessions",
     "list_tombstones",
     "note_backup",
@@ -307,6 +308,7 @@ fn main() -> Result<(), Box<dyn Error>> {
             })
             .boxed(".loop.p2p.v1.SiteEntry.value.archive")
             .boxed(".loop.p2p.v1.RowsReply.archive")
+            .boxed(".loop.p2p.v1.RowsReply.folder")
             .boxed(".loop.p2p.v1.SiteEntry.value.conversation")
             .boxed(".loop.p2p.v1.SiteEntry.value.notification")
             .boxed(".loop.p2p.v1.SiteEntry.value.push")

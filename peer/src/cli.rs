@@ -239,7 +239,7 @@ pub fn status(
     let usage = [
         ("space", space(standing.kept_bytes, limits.disk_bytes, file_bytes_max)),
         ("traffic", format!("{} received and {} sent today (UTC)", Size(received), Size(sent))),
-        ("this month", part.month(now_ms)),
+        ("this month", part.month()),
         ("disk", disk.map_or("unknown".to_owned(), |(free, kept_free)| left(free, kept_free))),
         ("cursor", of_kept(|kept| format!("{}, the last task it has viewed", kept.cursor))),
     ];

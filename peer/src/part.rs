@@ -66,9 +66,9 @@ impl Part {
     }
 
     /// This month's traffic.
-    pub fn month(&self, now_ms: u64) -> String {
+    pub fn month(&self) -> String {
         let (used, limit) = (Size(self.traffic.bytes), Size(self.traffic.limit));
-        match self.traffic.warning(now_ms).filter(|_| !self.traffic.is_spent()) {
+        match self.traffic.warning().filter(|_| !self.traffic.is_spent()) {
             Some(warning) => warning,
             None if limit.0 == 0 => format!("{used} of traffic, without a limit (--max-traffic)"),
             None => format!("{used} of traffic, of at most {limit} (--max-traffic)"),

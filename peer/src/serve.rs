@@ -13,7 +13,7 @@ use crate::{
         embedded::{EmbeddedBackend, EmbeddedConfig, is_format_1, set_aside},
         php::{Database, PATIENCE, PhpBackend, note_filled, note_whether_filled, outdated},
     },
-    config::{Config, Settings},
+    config::{Config, NotesCheck, Settings},
     io::Io,
     run::run_with,
     standing::Standing,
@@ -85,9 +85,14 @@ pub fn serve_anchor(
     config: Config,
     io: Io,
     direct_reads: DirectReads,
+    notes_check: NotesCheck,
     shutdown: &CancellationToken,
 ) -> LocalBoxFuture<'_, anyhow::Result<Option<String>>> {
-    Box::pin(live(Settings { direct_reads: Some(direct_reads), ..config.into() }, io, shutdown))
+    Box::pin(live(
+        Settings { direct_reads: Some(direct_reads), notes_check: Some(notes_check), ..config.into() },
+        io,
+        shutdown,
+    ))
 }
 
 /// One life. `Some`: its database is damaged, and how.
@@ -123,12 +128,10 @@ async fn live(settings: Settings, io: Io, shutdown: &CancellationToken) -> anyho
             ended
         }
     };
-    match (ended, backend.damage()) {
-        (Err(_), Some(damage)) => Ok(Some(damage)),
-        (ended, _) => {
-            ended?;
-            Ok(None)
-        }
+    // The check before an orderly stop can find damage too, and the next start would not notice that.
+    match backend.damage() {
+        Some(damage) => Ok(Some(damage)),
+        None => Ok(ended.map(|()| None)?),
     }
 }
 

@@ -193,7 +193,7 @@ impl Teller {
     pub(crate) async fn pause(&self) {
         self.save();
         let traffic = self.now.lock().given.traffic;
-        let Some(why) = traffic.warning(self.clock.now_ms()).filter(|_| traffic.is_spent()) else { return };
+        let Some(why) = traffic.warning().filter(|_| traffic.is_spent()) else { return };
         tracing::warn!("{why}. To go on sooner, raise the limit and restart this peer");
         self.parted(&why);
         while self.now.lock().given.traffic.at(self.clock.now_ms()).is_spent() {
@@ -234,7 +234,7 @@ impl Teller {
         self.meter.allow(given.traffic);
         if !before.is_nearly_spent()
             && !given.traffic.is_spent()
-            && let Some(warning) = given.traffic.warning(now_ms)
+            && let Some(warning) = given.traffic.warning()
         {
             tracing::warn!("{warning}");
         }

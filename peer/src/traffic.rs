@@ -18,8 +18,6 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use crate::{limits::Size, said::PAUSED};
 
 pub(crate) const DAY_MS: u64 = 24 * 60 * 60 * 1000;
-/// Hubs no longer accept the secret of a peer that has been away for longer.
-const AWAY_MS_MAX: u64 = 30 * DAY_MS;
 /// A clock that shows less, which is before 2025, has not been set yet. Small computers start so.
 const CLOCK_IS_SET_MS: u64 = 1_735_689_600_000;
 /// What one connection may still carry in each direction at the limit, so that the peer can tell its hub why it goes.
@@ -59,7 +57,7 @@ impl MonthlyTraffic {
     }
 
     /// Says that the peer pauses, or soon will; `None`: it is far from that.
-    pub fn warning(&self, now_ms: u64) -> Option<String> {
+    pub fn warning(&self) -> Option<String> {
         let (used, limit) = (Size(self.bytes), Size(self.limit));
         let until = DateTime::from_timestamp_millis(i64::try_from(self.ends_at_ms).ok()?)?.date_naive();
         if !self.is_spent() {
@@ -70,12 +68,8 @@ impl MonthlyTraffic {
             };
             return self.is_nearly_spent().then(soon);
         }
-        let expires = match self.ends_at_ms.saturating_sub(now_ms) > AWAY_MS_MAX {
-            true => ". That is more than 30 days, so the hubs' operator will have to let it in again",
-            false => "",
-        };
         Some(format!(
-            "{PAUSED} until {until} (UTC): this month's {limit} of traffic (--max-traffic) are used{expires}"
+            "{PAUSED} until {until} (UTC): this month's {limit} of traffic (--max-traffic) are used"
         ))
     }
 }
@@ -225,13 +219,11 @@ mod tests {
 
     #[test]
     fn the_warning_comes_at_nine_tenths() {
-        let warning = |bytes, limit, now| {
-            MonthlyTraffic { bytes, limit, ends_at_ms: ms("2027-01-01T00") }.warning(ms(now))
-        };
-        assert_eq!([warning(89, 100, "2026-12-05T00"), warning(89, 0, "2026-12-05T00")], [None, None]);
-        assert!(warning(90, 100, "2026-12-05T00").unwrap().ends_with("pauses until 2027-01-01 (UTC)"));
-        assert!(warning(100, 100, "2026-12-05T00").unwrap().ends_with("are used"));
-        assert!(warning(100, 100, "2026-12-01T12").unwrap().ends_with("let it in again"));
+        let warning =
+            |bytes, limit| MonthlyTraffic { bytes, limit, ends_at_ms: ms("2027-01-01T00") }.warning();
+        assert_eq!([warning(89, 100), warning(89, 0)], [None, None]);
+        assert!(warning(90, 100).unwrap().ends_with("pauses until 2027-01-01 (UTC)"));
+        assert!(warning(100, 100).unwrap().ends_with("are used"));
     }
 
     #[tokio::test]

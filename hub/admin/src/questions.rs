@@ -457,6 +457,15 @@ impl Admin {
         ask!(patient, check_forum, v1::CheckForumRequest { forum_id, repair })
     }
 
+    /// Has each connected peer check its data folder, and reads the archive back. Hubs of release 1.0.0 check no peer.
+    pub async fn check_peers(&self) -> Result<v1::CheckPeersReply, AdminError> {
+        let patient = self.waiting(self.within.saturating_add(CHECK_WITHIN));
+        let ask = |mut hub: Client, request| async move {
+            super::backups::if_known(hub.check_peers(request).await)
+        };
+        Ok(patient.ask(v1::CheckPeersRequest {}, ask).await?.unwrap_or_default())
+    }
+
     /// Checks and repairs the copies of some images and published files. `after` is empty, or `next` of the previous reply.
     pub async fn check_files(&self, after: String) -> Result<v1::FilesCheck, AdminError> {
         let patient = self.waiting(self.within.saturating_add(CHECK_WITHIN));

@@ -3,10 +3,21 @@
 use std::collections::BTreeSet;
 
 use loop_admin::{Admin, AdminError};
-use loop_proto::v1;
+use loop_proto::v1::{self, FolderPart};
 use serde::Serialize;
 
 use crate::progress::Progress;
+
+/// Checks the peers' folders and the archive too. They come first, because a peer may replace its database.
+pub async fn check_with_peers(admin: &Admin, progress: Progress) -> Result<CheckReport, AdminError> {
+    let done = progress("checking the peers' folders and the archive", 0);
+    let peers = admin.check_peers().await?.peers;
+    drop(done);
+
+    let mut report = check(admin, progress).await?;
+    peers.into_iter().for_each(|peer| report.add_peer(peer));
+    Ok(report)
+}
 
 pub async fn check(admin: &Admin, progress: Progress) -> Result<CheckReport, AdminError> {
     let (forums, _) = admin.forums(None, u32::MAX).await?;
@@ -44,6 +55,7 @@ pub struct CheckReport {
     pub bad_copies: Vec<BadCopy>,
     /// Peers whose search index was damaged.
     pub indexes_rebuilt: BTreeSet<u32>,
+    pub damaged_folders: Vec<DamagedFolder>,
     pub files_repaired: u64,
     pub lost_messages: Vec<LostMessages>,
     pub lost_files: Vec<String>,
@@ -66,6 +78,15 @@ pub struct BadCopy {
     pub peer: u32,
     pub wrong_messages: u64,
     pub replaced: bool,
+}
+
+/// One damaged part of a peer's data folder.
+#[derive(Debug, PartialEq, Eq, Serialize)]
+pub struct DamagedFolder {
+    pub peer: u32,
+    pub part: &'static str,
+    /// It has been written or sent again, or that is under way.
+    pub repaired: bool,
 }
 
 #[derive(Debug, Serialize)]
@@ -101,6 +122,28 @@ impl CheckReport {
         self.with_gap.extend(check.has_gap.then_some(forum));
     }
 
+    fn add_peer(&mut self, check: v1::PeerCheck) {
+        self.unfinished_copies += u64::from(check.is_unfinished);
+        let found = check.found.unwrap_or_default();
+        let repaired = found.repaired().map(|part| (part, true));
+        for (part, repaired) in repaired.chain(found.unrepaired().map(|part| (part, false))) {
+            let part = match part {
+                FolderPart::SearchIndex => {
+                    self.indexes_rebuilt.insert(check.peer_id);
+                    continue;
+                }
+                FolderPart::Keys | FolderPart::Unspecified => "keys",
+                FolderPart::Database => "database",
+                FolderPart::Archive => "archive",
+                FolderPart::Notes => "notes",
+            };
+            let damaged = DamagedFolder { peer: check.peer_id, part, repaired };
+            if !self.damaged_folders.contains(&damaged) {
+                self.damaged_folders.push(damaged);
+            }
+        }
+    }
+
     fn add_files(&mut self, check: v1::FilesCheck) {
         self.files += check.files;
         self.files_repaired += check.repaired;
@@ -116,6 +159,12 @@ impl CheckReport {
     pub fn problem(&self) -> Option<AdminError> {
         Some(if self.lost() > 0 {
             AdminError::Unequal("no connected peer has a good copy of what is listed as lost: `hubctl restore DIR` repairs it from a backup. To give up a file, run `hubctl erase image PATH` or `hubctl static remove PATH`".to_owned())
+        } else if let Some(DamagedFolder { peer, part, .. }) =
+            self.damaged_folders.iter().find(|one| !one.repaired)
+        {
+            AdminError::Unequal(format!(
+                "p{peer} could not repair its {part}: keep it running, and read its log"
+            ))
         } else if let Some(forum) = self.undecided.first() {
             AdminError::Unequal(format!(
                 "copies differ, and the hubs cannot safely replace one: see `hubctl verify f{forum}`"
@@ -125,7 +174,7 @@ impl CheckReport {
                 "forums that lack records were not checked: see `hubctl forum show f{forum}`"
             ))
         } else if self.unfinished_copies > 0 {
-            AdminError::Unfinished("some peers did not answer, or have no room for a repair: see `hubctl peers`, and run this again".to_owned())
+            AdminError::Unfinished("some peers did not answer, are still being repaired, or have no room for that: see `hubctl peers`, and run this again".to_owned())
         } else {
             return None;
         })

@@ -18,7 +18,7 @@ mod moving;
 mod progress;
 mod restore;
 
-pub use check::{BadCopy, CheckReport, LostMessages, check};
+pub use check::{BadCopy, CheckReport, DamagedFolder, LostMessages, check_with_peers};
 pub use decrypt::{DecryptReport, decrypt};
 pub use download::{Download, Packed};
 pub use finished::{Backup, ForumFile};

@@ -48,7 +48,7 @@ pub fn refuse_unwanted(log: &AgreedLog, peer: PeerId) -> Result<(), Status> {
             "an operator has removed {peer}; `hubctl peer resume {peer}` takes it back"
         ))),
         Some(Unwanted::Expired) => Err(Status::permission_denied(format!(
-            "{peer} was away for more than 30 days, so its secret is good no more: if it is in the right hands still, an operator takes it \
+            "{peer} was away for more than a month, so its secret is good no more: if it is in the right hands still, an operator takes it \
              back by `hubctl peer resume {peer}`"
         ))),
     }

@@ -43,12 +43,14 @@ pub struct Progress {
     failed_at: Option<Instant>,
     /// Whether the leader writes to it.
     pub is_chosen: bool,
+    /// A read-back has found damage, so its writer must begin a new generation.
+    pub is_damaged: bool,
 }
 
 impl Progress {
     /// A copy that this leader begins with now.
     pub fn new(copy: v1::ArchiveCopy) -> Self {
-        Self { copy, synced_at: Instant::now(), failed_at: None, is_chosen: true }
+        Self { copy, synced_at: Instant::now(), failed_at: None, is_chosen: true, is_damaged: false }
     }
 
     /// Notes that no server could be recovered from what the peer has now.
@@ -58,6 +60,12 @@ impl Progress {
         }
         self.copy.at_ms = 0;
         self.copy.verified_index = 0;
+    }
+
+    /// Does the same, and has its writer start again.
+    pub fn note_damaged(&mut self) {
+        self.note_unusable();
+        self.is_damaged = true;
     }
 
     /// The copy with its condition at this moment.

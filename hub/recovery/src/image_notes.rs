@@ -3,7 +3,7 @@
 //! The anchor has messages that name images, and files under their hashes. Only the notes say which files an image has. Whoever knows
 //! an image's name may see it, so they have a hash of the name.
 
-use std::{collections::BTreeMap, fs, io, path::Path, time::Duration};
+use std::{collections::BTreeMap, fs, io, path::Path, sync::Arc, time::Duration};
 
 use loop_hub_consensus::log::AgreedLog;
 use loop_net::{private_file, seldom::Seldom};
@@ -12,6 +12,7 @@ use loop_proto::{
     v1,
 };
 use loop_raft_store::machine::{ContentFile, uploads::Uploads};
+use parking_lot::Mutex;
 use prost::Message;
 use sha2::{Digest, Sha256};
 use tokio::{task::spawn_blocking, time::sleep};
@@ -47,9 +48,7 @@ pub(crate) struct ImageNotes(BTreeMap<Vec<u8>, Note>);
 impl ImageNotes {
     /// Reads the notes in an anchor's folder. A missing or damaged file has none.
     pub fn load(dir: &Path) -> Self {
-        let bytes = fs::read(dir.join(FILE)).unwrap_or_default();
-        let body = bytes.split_last_chunk::<32>().filter(|(body, sum)| Sha256::digest(body)[..] == sum[..]);
-        let wire = body.and_then(|(body, _)| Wire::decode(body).ok()).unwrap_or_default();
+        let wire = read(dir).unwrap_or_default();
         Self(wire.images.into_iter().map(|note| (note.name_hash.clone(), note)).collect())
     }
 
@@ -57,6 +56,14 @@ impl ImageNotes {
     pub fn files_of(&self, name: UploadName) -> Option<(Option<v1::UploadFile>, Option<v1::UploadFile>)> {
         self.0.get(&hash_of(name)).map(|note| (note.small.clone(), note.large.clone()))
     }
+}
+
+/// Returns `None` if the file is missing or damaged.
+fn read(dir: &Path) -> Option<Wire> {
+    let bytes = fs::read(dir.join(FILE)).ok()?;
+    let (body, _) =
+        bytes.split_last_chunk::<32>().filter(|(body, sum)| Sha256::digest(body)[..] == sum[..])?;
+    Wire::decode(body).ok()
 }
 
 fn hash_of(name: UploadName) -> Vec<u8> {
@@ -75,8 +82,20 @@ fn store(uploads: &Uploads, dir: &Path) -> io::Result<()> {
     private_file::replace(&dir.join(FILE), &bytes)
 }
 
-/// Keeps the notes in `dir` up to date, for the last time after `stop`.
-pub async fn keep(log: &AgreedLog, dir: &Path, stop: &CancellationToken) {
+/// Writes the notes again if a recovery could not read them, and returns whether they were damaged.
+pub fn repair(log: &AgreedLog, dir: &Path, writing: &Mutex<()>) -> io::Result<bool> {
+    let _turn = writing.lock();
+    let uploads = log.read(|state| state.uploads().clone());
+    // A missing file may be no damage, because the first image is noted only after a pause.
+    let exists = dir.join(FILE).exists();
+    if read(dir).is_some() || !exists && uploads.is_empty() {
+        return Ok(false);
+    }
+    store(&uploads, dir).map(|()| exists)
+}
+
+/// Keeps the notes in `dir` up to date, for the last time after `stop`. Whoever writes them holds `writing`.
+pub async fn keep(log: &AgreedLog, dir: &Path, writing: &Arc<Mutex<()>>, stop: &CancellationToken) {
     // A server that has never had an image needs no file.
     let mut noted = (!dir.join(FILE).exists()).then(Uploads::default);
     let mut logged = Seldom::default();
@@ -88,7 +107,11 @@ pub async fn keep(log: &AgreedLog, dir: &Path, stop: &CancellationToken) {
         if noted.as_ref() != Some(&uploads) {
             pause += PAUSE_PER_IMAGE * uploads.len() as u32;
             let dir = dir.to_owned();
-            let storing = spawn_blocking(move || store(&uploads, &dir).map(|()| uploads));
+            let writing = writing.clone();
+            let storing = spawn_blocking(move || {
+                let _turn = writing.lock();
+                store(&uploads, &dir).map(|()| uploads)
+            });
             match storing.await.map_err(io::Error::other).flatten() {
                 Ok(stored) => noted = Some(stored),
                 Err(error) if logged.is_due(&error.to_string()) => {

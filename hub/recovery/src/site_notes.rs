@@ -22,6 +22,7 @@ use loop_raft_store::machine::{
     sessions::PORTIONS,
     sites::{Entry, Key, Kind, Sites, Value},
 };
+use parking_lot::Mutex;
 use prost::Message;
 use sha2::{Digest, Sha256};
 use tokio::{task::spawn_blocking, time::sleep};
@@ -288,8 +289,18 @@ fn store_files(state: &HubState, group: u64, dir: &Path) -> io::Result<Vec<Strin
     Ok(guests)
 }
 
-/// Keeps the notes in `dir` up to date, for the last time after `stop`.
-pub async fn keep(log: &AgreedLog, dir: &Path, stop: &CancellationToken) {
+/// Writes the key and the notes again if a recovery could not read them, and returns whether it has done so.
+pub fn repair(log: &AgreedLog, dir: &Path, writing: &Mutex<()>) -> io::Result<bool> {
+    let _turn = writing.lock();
+    let keys = log.read(|state| state.message_key().map(MessageKey::all)).unwrap_or_default();
+    if SiteNotes::load(dir).is_some() && message_keys::of_folder(dir)?.starts_with(&keys) {
+        return Ok(false);
+    }
+    store_files(&log.read(HubState::clone), log.group_id(), dir).map(|_| true)
+}
+
+/// Keeps the notes in `dir` up to date, for the last time after `stop`. Whoever writes them holds `writing`.
+pub async fn keep(log: &AgreedLog, dir: &Path, writing: &Arc<Mutex<()>>, stop: &CancellationToken) {
     let (mut noted, mut guests, mut logged) = (None, Vec::<String>::new(), Seldom::default());
     loop {
         let (is_last, index, group) = (stop.is_cancelled(), log.state().applied_index(), log.group_id());
@@ -306,7 +317,11 @@ pub async fn keep(log: &AgreedLog, dir: &Path, stop: &CancellationToken) {
             let (state, dir) = (log.read(HubState::clone), dir.to_owned());
             let counts = state.counts();
             pause += PAUSE_PER_ITEM * (counts.forums + counts.sessions + state.sites().len()) as u32;
-            let stored = spawn_blocking(move || store_files(&state, group, &dir));
+            let writing = writing.clone();
+            let stored = spawn_blocking(move || {
+                let _turn = writing.lock();
+                store_files(&state, group, &dir)
+            });
             match stored.await.map_err(io::Error::other).flatten() {
                 Ok(stored) => guests = stored,
                 Err(error) => {

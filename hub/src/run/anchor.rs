@@ -22,7 +22,7 @@ use loop_net::{
 };
 use loop_peer::{
     backend::embedded::set_aside,
-    config::{Config, Flags},
+    config::{Config, Flags, NotesCheck},
     identity::{Identity, IdentityError, PeerSecret},
     limits::Size,
 };
@@ -32,6 +32,7 @@ use loop_proto::{
     v1,
 };
 use loop_raft_store::machine::{HubState, level};
+use parking_lot::Mutex;
 use tokio::{runtime::Builder, sync::mpsc, task::spawn_blocking, time::sleep};
 use tokio_util::sync::CancellationToken;
 
@@ -158,18 +159,19 @@ impl Anchor {
                 return prepared;
             }
             let stopped = CancellationToken::new();
+            let writing_notes = Arc::default();
             let serve = async {
                 let _guard = stopped.drop_guard_ref();
                 tokio::select! {
-                    ended = self.serve(config.clone()) => ended,
+                    ended = self.serve(config.clone(), self.notes_check(dir, &writing_notes)) => ended,
                     never = anchor_repair::report_losses(&self.health, dir) => match never {},
                 }
             };
             // Only now: a hub whose log is behind its anchor must not overwrite the notes.
             let (ended, (), ()) = tokio::join!(
                 serve,
-                site_notes::keep(&self.log, dir, &stopped),
-                image_notes::keep(&self.log, dir, &stopped)
+                site_notes::keep(&self.log, dir, &writing_notes, &stopped),
+                image_notes::keep(&self.log, dir, &writing_notes, &stopped)
             );
             let Some(damage) = ended? else { return Ok(()) };
             let aside = set_aside(dir, "damaged")?.unwrap_or_default();
@@ -177,8 +179,20 @@ impl Anchor {
         }
     }
 
+    /// The peer runs this with each full check of its folder.
+    fn notes_check(&self, dir: &Path, writing: &Arc<Mutex<()>>) -> NotesCheck {
+        let log = self.log.clone();
+        let dir = dir.to_owned();
+        let writing = writing.clone();
+        NotesCheck(Arc::new(move || {
+            let sites = site_notes::repair(&log, &dir, &writing);
+            let images = image_notes::repair(&log, &dir, &writing);
+            Ok(sites? | images?)
+        }))
+    }
+
     /// Runs the peer until shutdown, or until it finds its database damaged.
-    async fn serve(&self, config: Config) -> anyhow::Result<Option<String>> {
+    async fn serve(&self, config: Config, notes_check: NotesCheck) -> anyhow::Result<Option<String>> {
         let pipes = self.pipes.clone();
         let direct_reads = self.direct_reads.clone();
         let shutdown = self.shutdown.clone();
@@ -187,7 +201,7 @@ impl Anchor {
             let runtime =
                 Builder::new_current_thread().max_blocking_threads(DISK_THREADS).enable_all().build()?;
             let ended = runtime.block_on(async {
-                loop_peer::serve_anchor(config, piped_io(pipes), direct_reads, &shutdown).await
+                loop_peer::serve_anchor(config, piped_io(pipes), direct_reads, notes_check, &shutdown).await
             });
             runtime.shutdown_timeout(Duration::from_millis(100));
             ended

@@ -117,13 +117,13 @@ pub async fn report_losses(health: &Health, dir: &Path) -> std::convert::Infalli
     health.set_anchor_problem(losses.lacks_settings.then(|| {
         format!("the anchor's database was damaged, and settings, subscriptions or old messages may be missing: {RECOVER}, and give --accept-loss then")
     }));
-    while !losses.forums.is_empty() || !losses.paths.is_empty() {
+    while losses != Losses::default() {
         sleep(LOSSES_EVERY).await;
         let ((forums, paths), mut left) = (health.unrepaired(), losses.clone());
         left.forums.retain(|forum| forums.binary_search(forum).is_ok());
         left.paths.retain(|path| paths.binary_search(path).is_ok());
-        // If the disk refuses, the next round tries again.
-        if left != losses && left.store(dir).is_ok() {
+        // This also repairs a damaged file. If the disk refuses, the next round tries again.
+        if left == Losses::load(dir) || left.store(dir).is_ok() {
             losses = left;
         }
     }

@@ -255,6 +255,13 @@ pub trait Backend: Send + Sync + 'static {
         Ok(())
     }
 
+    /// Reads the database as a start would, for about `within` at most. Returns whether the search index was damaged, and is built anew.
+    ///
+    /// After [`BackendError::Damaged`], the backend is of no more use. Any other error leaves it as it was.
+    fn verify(&self, _within: std::time::Duration) -> Result<bool, BackendError> {
+        Ok(false)
+    }
+
     /// The forums on their way to this peer, as of the durable cursor.
     fn joining(&self) -> Result<Vec<Joining>, BackendError>;
 

@@ -87,11 +87,29 @@ pub struct Settings {
     pub monthly_bytes: u64,
     /// Only an anchor has this: the way by which its hub reads from it.
     pub(crate) direct_reads: Option<DirectReads>,
+    /// Only an anchor has this too.
+    pub(crate) notes_check: Option<NotesCheck>,
+}
+
+/// Checks the files that a hub keeps in its anchor's folder, and returns whether it has written one again. It may wait for the disk.
+#[derive(Clone)]
+pub struct NotesCheck(pub std::sync::Arc<dyn Fn() -> std::io::Result<bool> + Send + Sync>);
+
+impl NotesCheck {
+    pub(crate) fn run(&self) -> std::io::Result<bool> {
+        (self.0)()
+    }
+}
+
+impl std::fmt::Debug for NotesCheck {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("NotesCheck")
+    }
 }
 
 impl From<Config> for Settings {
     fn from(config: Config) -> Self {
-        Self { config, monthly_bytes: 0, direct_reads: None }
+        Self { config, monthly_bytes: 0, direct_reads: None, notes_check: None }
     }
 }
 
@@ -100,7 +118,12 @@ impl Settings {
     pub fn read(Arguments { flags, max_traffic }: Arguments, machine: &str) -> Result<Self, ConfigError> {
         let (file, warnings) = flags.config.as_deref().map(read_file).transpose()?.unwrap_or_default();
         let monthly_bytes = max_traffic.or(file.max_traffic).map_or(0, |size| size.0);
-        Ok(Self { config: Config::merge(flags, file, warnings, machine)?, monthly_bytes, direct_reads: None })
+        Ok(Self {
+            config: Config::merge(flags, file, warnings, machine)?,
+            monthly_bytes,
+            direct_reads: None,
+            notes_check: None,
+        })
     }
 
     /// Like [`Config::check_units`].

@@ -30,9 +30,7 @@ pub fn look(config: &Config, monthly_bytes: u64, io: &Io) -> (Vec<Finding>, Opti
     found.extend(short_of.into_iter().map(Finding::Shortage));
     let (in_use, now_ms) = (is_in_use(dir), io.net.now_ms());
     let traffic = Contribution::load(dir).traffic_at(now_ms, matches!(in_use, Ok(true)), monthly_bytes);
-    found.extend(
-        traffic.warning(now_ms).map(|warning| Finding::Traffic { warning, is_spent: traffic.is_spent() }),
-    );
+    found.extend(traffic.warning().map(|warning| Finding::Traffic { warning, is_spent: traffic.is_spent() }));
     let (whose, member) = match Identity::load(dir) {
         Ok(Some(Identity { peer_id: Some(id), secret, .. })) => {
             (Whose::Peer(id, signing_key::load(dir).map(|signer| signer.key())), Some((id, secret)))

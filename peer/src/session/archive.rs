@@ -40,8 +40,8 @@ pub struct Archive {
 struct Inside {
     pieces: ContentStore,
     writer: Option<u64>,
-    /// Whether a head should be on the disk.
-    has_head: bool,
+    /// This head should be on the disk. It is empty if there is none.
+    head: Bytes,
 }
 
 impl Archive {
@@ -55,28 +55,37 @@ impl Archive {
             );
         }
         let (bytes, forgotten) = (pieces.disk_bytes().into(), Forgotten::within(data_dir));
-        let has_head = dir.join(HEAD_FILE).exists();
-        Ok(Self { dir, forgotten, inside: Mutex::new(Inside { pieces, writer: None, has_head }), bytes })
+        // The hubs replace a head that cannot be read.
+        let head = fs::read(dir.join(HEAD_FILE)).unwrap_or_default().into();
+        Ok(Self { dir, forgotten, inside: Mutex::new(Inside { pieces, writer: None, head }), bytes })
     }
 
-    /// Looks for pieces or a head that have vanished. The writer's next change is then refused, so it opens and verifies the copy again.
-    pub fn check_disk(&self) {
+    /// Writes a damaged or missing head again, and returns whether it has done so.
+    ///
+    /// If pieces have vanished, the writer's next change is refused, so it opens and verifies the copy again.
+    pub fn check_disk(&self) -> io::Result<bool> {
         let mut inside = self.inside.lock();
         inside.pieces.check_folder();
         let pieces = inside.pieces.take_missing(usize::MAX).len();
-        let head = inside.has_head && matches!(self.dir.join(HEAD_FILE).try_exists(), Ok(false));
-        if pieces == 0 && !head {
-            return;
+        if pieces > 0 {
+            tracing::warn!(
+                pieces,
+                "parts of the archive are missing from this disk: the hubs will send them again"
+            );
+            inside.writer = None;
+            // A head must never outlive its pieces.
+            if !self.dir.join(HEAD_FILE).exists() {
+                inside.head.clear();
+            }
+            self.bytes.store(inside.pieces.disk_bytes(), Ordering::Relaxed);
+        }
+        if inside.head.is_empty() || self.head().is_ok_and(|found| found == inside.head) {
+            return Ok(false);
         }
 
-        tracing::warn!(
-            pieces,
-            head,
-            "parts of the archive are missing from this disk: the hubs will send them again"
-        );
-        inside.writer = None;
-        inside.has_head &= !head;
-        self.bytes.store(inside.pieces.disk_bytes(), Ordering::Relaxed);
+        private_file::replace(&self.dir.join(HEAD_FILE), &inside.head)?;
+        tracing::warn!("the head of the archive was damaged or missing, and is written again");
+        Ok(true)
     }
 
     /// The size of the copy.
@@ -88,15 +97,27 @@ impl Archive {
     pub fn answer(&self, call: v1::ArchiveCall, room: u64) -> Option<v1::ArchiveAnswer> {
         let (kind, mut inside) = (call.kind?, self.inside.lock());
         match kind {
-            Kind::Open(_) => inside.writer = Some(call.writer),
+            Kind::Open(_) => {
+                inside.writer = Some(call.writer);
+                // A new writer finds out for itself what is missing.
+                inside.pieces.take_missing(usize::MAX);
+            }
             Kind::Head(_) | Kind::Piece(_) | Kind::List(_) | Kind::Discard(_) => {}
             _ if inside.writer == Some(call.writer) => {}
             _ => return None,
         }
 
-        let removes_head = matches!(kind, Kind::Clear(_) | Kind::SetAside(_));
+        let new_head = match &kind {
+            Kind::Clear(_) | Kind::SetAside(_) => Some(Bytes::new()),
+            // A slice would keep the pieces of the same message in memory.
+            Kind::Write(write) if !write.head.is_empty() => Some(Bytes::copy_from_slice(&write.head)),
+            _ => None,
+        };
         let done = self.carry_out(&mut inside.pieces, kind, room);
-        inside.has_head = (inside.has_head && !removes_head) || self.dir.join(HEAD_FILE).exists();
+        if let Some(head) = new_head {
+            // After a failure, the disk may have either head.
+            inside.head = if done.is_ok() { head } else { self.head().unwrap_or_default() };
+        }
         self.bytes.store(inside.pieces.disk_bytes(), Ordering::Relaxed);
         let answer = v1::ArchiveAnswer { bytes: self.bytes(), room, ..Default::default() };
         match done {
@@ -188,27 +209,31 @@ mod tests {
     }
 
     #[test]
-    fn a_vanished_piece_or_head_makes_the_writer_open_the_copy_again() {
-        let piece = format!("content/{}", ContentHash(Sha256::digest("one").into()));
-        for (file, pieces_left) in [(piece.as_str(), 0), (HEAD_FILE, 1)] {
-            let folder = tempfile::tempdir().unwrap();
-            let archive = Archive::open(folder.path()).unwrap();
-            let call = |kind| {
-                archive.check_disk();
-                archive.answer(v1::ArchiveCall { writer: 1, kind: Some(kind) }, 5)
-            };
-            call(Kind::Open(true)).unwrap();
-            call(write("one")).unwrap();
+    fn a_head_is_written_again_and_a_vanished_piece_makes_the_writer_open_the_copy_again() {
+        let folder = tempfile::tempdir().unwrap();
+        let archive = Archive::open(folder.path()).unwrap();
+        let call = |kind| {
+            archive.check_disk().unwrap();
+            archive.answer(v1::ArchiveCall { writer: 1, kind: Some(kind) }, 5)
+        };
+        call(Kind::Open(true)).unwrap();
+        call(write("one")).unwrap();
 
-            fs::remove_file(archive.dir.join(file)).unwrap();
-            assert_eq!(call(write("two")), None);
-            let listed = call(Kind::List(v1::ArchiveListing::default())).unwrap();
-            assert_eq!(hashes(&listed.data).count(), pieces_left);
+        fs::remove_file(archive.dir.join(HEAD_FILE)).unwrap();
+        assert_eq!(call(Kind::Head(true)).unwrap().data, "one");
+        fs::write(archive.dir.join(HEAD_FILE), "onf").unwrap();
+        assert_eq!(call(Kind::Head(true)).unwrap().data, "one");
 
-            for kind in [Kind::Open(true), write("one"), Kind::Clear(true), write("two")] {
-                call(kind).unwrap();
-            }
+        fs::remove_file(archive.dir.join(format!("content/{}", ContentHash(Sha256::digest("one").into()))))
+            .unwrap();
+        assert_eq!(call(write("two")), None);
+        assert!(call(Kind::List(v1::ArchiveListing::default())).unwrap().data.is_empty());
+
+        for kind in [Kind::Open(true), write("one"), Kind::Clear(true)] {
+            call(kind).unwrap();
         }
+        assert!(call(Kind::Head(true)).unwrap().data.is_empty());
+        call(write("two")).unwrap();
     }
 
     #[test]

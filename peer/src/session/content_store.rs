@@ -283,6 +283,11 @@ impl ContentStore {
         self.inside.lock().reported.add(files);
     }
 
+    /// Writes the list of the reported files again, in case it was damaged.
+    pub fn save_reported(&self) {
+        self.inside.lock().reported.save_again();
+    }
+
     /// Takes up to `most` of the reported files that are here again. Does not wait for the disk.
     pub fn take_returned(&self, most: usize) -> Vec<ContentHash> {
         let mut returned = self.returned.lock();

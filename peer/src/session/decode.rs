@@ -273,7 +273,10 @@ pub fn read(asked: v1::RowsRequest) -> Result<Read, Malformed> {
             Wanted::Release { hashes, mark, delete }
         }
         Some(v1::rows_request::Kind::Plugin(call)) if is_plugin_call(&call) => Wanted::Plugin(call),
-        Some(v1::rows_request::Kind::Plugin(_)) | None => Wanted::Unknown,
+        // A check of the folder is no read, and does not come this way.
+        Some(v1::rows_request::Kind::Plugin(_) | v1::rows_request::Kind::FolderCheck(_)) | None => {
+            Wanted::Unknown
+        }
     };
     Ok(Read { id: asked.id, fence: asked.fence, wanted })
 }

@@ -17,6 +17,7 @@ const CAPABILITIES: &[Capability] = &[
     Capability::Eviction,
     Capability::Idle,
     Capability::MatchingForums,
+    Capability::FolderCheck,
 ];
 
 /// `run_id` tells this process from others of the same peer.

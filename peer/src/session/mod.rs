@@ -41,11 +41,7 @@ mod timers;
 mod warming;
 mod work;
 
-use std::{
-    collections::BTreeSet,
-    sync::{Arc, atomic::Ordering},
-    time::Duration,
-};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use loop_net::{direct_reads::DirectReads, seldom::Seldom, traces::Traces};
 use loop_proto::{ids::PeerId, v1};
@@ -59,7 +55,7 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{
     backend::{Backend, ROOM_EVERY},
-    config::{Config, HubAddr, Settings, keep_hubs},
+    config::{Config, HubAddr, NotesCheck, Settings, keep_hubs},
     error::PeerError,
     hubs_key::HubsKey,
     identity::{Identity, IdentityError, PeerSecret},
@@ -72,6 +68,7 @@ use audits::{AUDITS_MAX, Reported};
 use content::Content;
 use content_store::ContentStore;
 use departures::Departures;
+use disk_check::DiskCheck;
 use download::CheckpointTransfer;
 use driver::{DriveError, Driver};
 pub use forgotten::set_archive_aside;
@@ -119,6 +116,7 @@ pub struct Session {
     /// Says to hubs which process this is.
     run_id: u64,
     direct_reads: Option<DirectReads>,
+    notes_check: Option<NotesCheck>,
     /// A peer that has joined already was given a code with another key, and has not spent that code yet.
     has_new_key: bool,
     shutdown: CancellationToken,
@@ -127,7 +125,7 @@ pub struct Session {
 impl Session {
     /// Nothing is dialled yet.
     pub fn new(
-        Settings { mut config, monthly_bytes, direct_reads }: Settings,
+        Settings { mut config, monthly_bytes, direct_reads, notes_check }: Settings,
         io: Io,
         shutdown: CancellationToken,
     ) -> Self {
@@ -150,6 +148,7 @@ impl Session {
             teller,
             run_id,
             direct_reads,
+            notes_check,
             has_new_key: false,
             shutdown,
         }
@@ -169,6 +168,7 @@ impl Session {
         let (broken_tx, mut broken) = mpsc::channel(1);
         let mut peer = self.assemble(me, identity, backend, folder, broken_tx)?;
         let ended = self.serve(&mut peer, &mut broken).await;
+        peer.disk_check.before_stop().await;
         let transfer = Arc::clone(&peer.transfer);
         drop(peer);
         transfer.end().await;
@@ -184,7 +184,7 @@ impl Session {
                 continue;
             }
             // A full disk is one reason why a lost database cannot be saved, and the hubs must still hear of that.
-            let lacks_database = peer.lacks_database.load(Ordering::Relaxed);
+            let lacks_database = peer.disk_check.lacks_database();
             if peer.backend.is_saturated() && !lacks_database {
                 self.sleep(ROOM_EVERY).await;
                 continue;
@@ -259,7 +259,13 @@ impl Session {
         });
         let watch = Arc::clone(&transfer.space).watch(blocking);
         transfer.jobs.spawn(transfer.ending.clone().run_until_cancelled_owned(watch));
-        let lacks_database = disk_check::start(&transfer, reader.content().clone(), broken.clone());
+        let disk_check = DiskCheck::start(
+            &self.config.data_dir,
+            &transfer,
+            reader.content().clone(),
+            self.notes_check.clone(),
+            broken.clone(),
+        );
         let (seeding, reports) = Seeding::new(Arc::clone(&transfer), broken);
         let signs = Arc::clone(&signer);
         let traces = Traces::start(self.config.traces.as_ref(), "loop-peer", me, &self.plain);
@@ -286,7 +292,7 @@ impl Session {
             mark: Mark::within(&self.config.data_dir),
             has_answered: false,
             has_lost: false,
-            lacks_database,
+            disk_check,
         };
         start_over::clean(&peer).map_err(PeerError::Checkpoints)?;
         Ok(peer)

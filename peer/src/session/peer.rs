@@ -1,6 +1,6 @@
 //! What of a peer outlives its connections.
 
-use std::sync::{Arc, atomic::AtomicBool};
+use std::sync::Arc;
 
 use loop_net::signed::Signer;
 use loop_proto::{ids::ForumId, v1};
@@ -8,6 +8,7 @@ use tokio::sync::{mpsc, watch};
 
 use super::{
     audits::Reported,
+    disk_check::DiskCheck,
     download::CheckpointTransfer,
     driver::Driver,
     giving::CheckpointExport,
@@ -58,6 +59,6 @@ pub struct Peer {
     pub has_answered: bool,
     /// Whether this process has found that a copy the hubs count on is not here.
     pub has_lost: bool,
-    /// This is set while the database is gone from the folder. The peer stays away from the hubs then, so that they count no copy here.
-    pub lacks_database: Arc<AtomicBool>,
+    /// While this misses the database, the peer stays away from the hubs, so that they count no copy here.
+    pub disk_check: Arc<DiskCheck>,
 }

@@ -69,6 +69,12 @@ impl ReportedFiles {
         self.is_unsaved |= self.files.remove(&hash);
     }
 
+    /// Writes the list even if it has not changed.
+    pub fn save_again(&mut self) {
+        self.is_unsaved = true;
+        self.save();
+    }
+
     /// Brings the list on the disk up to date, if it can.
     pub fn save(&mut self) {
         if !self.is_unsaved {

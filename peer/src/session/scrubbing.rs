@@ -11,6 +11,7 @@ use std::{
     time::Duration,
 };
 
+use loop_net::private_file;
 use loop_proto::v1;
 use parking_lot::Mutex;
 use tokio::{sync::watch, time::sleep};
@@ -128,7 +129,7 @@ impl Scrubbing {
     fn finish(&self, as_of_ms: u64) -> std::io::Result<()> {
         let damaged = remove_set_aside(&self.data_dir, "damaged")?;
         tracing::info!(damaged, "this peer's files have been scrubbed of what was deleted");
-        fs::write(self.data_dir.join(FILE), format!("{as_of_ms}\n"))
+        private_file::replace(&self.data_dir.join(FILE), format!("{as_of_ms}\n").as_bytes())
     }
 
     fn look_for_leftovers(&self, transfer: &CheckpointTransfer) {

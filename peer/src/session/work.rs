@@ -1,11 +1,7 @@
 //! One work stream, from the greeting to its end: a single loop that owns the driver and selects over the hub,
 //! the clock and the disk. Never dials and never decides what to do after the end.
 
-use std::{
-    io,
-    sync::{Arc, atomic::Ordering},
-    time::Duration,
-};
+use std::{io, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use loop_net::{direct_reads::DirectRead, pulse::Pulse, signed};
@@ -150,7 +146,8 @@ impl<'a> Worker<'a> {
             // The hub passes it on to the others with its next heartbeat, and any of them may have to tell the operator.
             sleep(FAREWELL).await;
         }
-        if matches!(ended, Ended::Shutdown | Ended::Paused) {
+        // The last answer may be the report of the damage that has ended the backend.
+        if matches!(ended, Ended::Shutdown | Ended::Paused | Ended::Backend(_)) {
             self.farewell(inbound).await;
         }
         ended
@@ -199,7 +196,7 @@ impl<'a> Worker<'a> {
             if self.peer.teller.must_pause() {
                 return Ended::Paused;
             }
-            if self.peer.lacks_database.load(Ordering::Relaxed) {
+            if self.peer.disk_check.lacks_database() {
                 return Ended::Broken(NO_DATABASE.to_owned());
             }
         }
@@ -219,6 +216,14 @@ impl<'a> Worker<'a> {
                 self.peer.giving.applied(self.peer.driver.replica().applied());
                 let refused = self.reads.release(self.peer.driver.replica());
                 self.reply(refused).await
+            }
+            Some(hub_to_peer::Kind::Rows(v1::RowsRequest {
+                id,
+                kind: Some(v1::rows_request::Kind::FolderCheck(_)),
+                ..
+            })) => {
+                self.peer.disk_check.answer(id, self.outbox.clone());
+                Ok(())
             }
             Some(hub_to_peer::Kind::Rows(asked)) => {
                 let bytes = asked.encoded_len();
@@ -549,6 +554,7 @@ impl<'a> Worker<'a> {
             disk_limit: self.disk_limit,
             file_bytes: self.peer.reader.content().store.disk_bytes(),
             plugins: self.peer.backend.has_plugins(),
+            has_damaged_folder: self.peer.disk_check.has_unrepaired(),
             scrubbed_as_of_ms,
             has_leftovers: !leftovers.is_empty(),
             leftovers: leftovers.into_iter().map(i32::from).collect(),

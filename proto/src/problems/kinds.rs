@@ -121,6 +121,8 @@ kinds! {
         "a peer cannot read its database";
     PeerCannotWrite = "peer_cannot_write", Urgent, CheckPeers, "hubctl peers",
         "a peer cannot write to its disk";
+    PeerFolderDamaged = "peer_folder_damaged", NotUrgent, CheckPeers, "hubctl check",
+        "a peer cannot repair a file that its next start needs";
     PeerAhead = "peer_ahead", NotUrgent, CheckPeers, "hubctl peers",
         "a peer has followed a newer copy of this server";
     PeerTrafficLimit = "peer_traffic_limit", NotUrgent, AddPeer, "hubctl invite",

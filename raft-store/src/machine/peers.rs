@@ -96,8 +96,13 @@ pub struct Breach {
     pub at: HubTime,
 }
 
-/// For how long a peer may be away until its secret is good no more, milliseconds. Nobody would miss it if somebody else had it by then.
-pub(super) const AWAY_MS_MAX: u64 = 30 * 24 * 60 * 60 * 1000;
+/// Returns for how many milliseconds a peer may be away before its secret expires. Nobody would notice if a thief had it by then.
+///
+/// A peer that reaches its limit of traffic pauses for up to 31 days, and its machine may be off when the pause ends.
+pub(super) const fn away_ms_max(level: u32) -> u64 {
+    let days = if level >= super::level::SAFE_DEFAULTS { 35 } else { 30 };
+    days * 24 * 60 * 60 * 1000
+}
 
 /// Who was there for so long in all, at most, is a guest, milliseconds.
 const GUEST_MS_MAX: u64 = 10 * 60 * 1000;
@@ -187,11 +192,11 @@ impl Peer {
     }
 
     /// Whether nobody waits for it any more. What an operator or a broken rule says of a peer is not forgotten after a day.
-    pub(super) fn is_gone(&self, now: HubTime) -> bool {
+    pub(super) fn is_gone(&self, now: HubTime, level: u32) -> bool {
         let is_guest = self.attendance.present_ms(now) <= GUEST_MS_MAX
             && self.state == PeerState::Active
             && self.breach.is_none();
-        let most = if is_guest { GUEST_AWAY_MS_MAX } else { AWAY_MS_MAX };
+        let most = if is_guest { GUEST_AWAY_MS_MAX } else { away_ms_max(level) };
         self.attendance.away_ms(now).is_some_and(|away| away > most)
     }
 }

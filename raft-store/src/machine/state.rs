@@ -27,7 +27,7 @@ use super::{
     mail::Mail,
     old_plaintext::OldPlaintext,
     open_messages::OpenMessages,
-    peers::{AWAY_MS_MAX, Peer, PeerState, Peers, Unwanted},
+    peers::{Peer, PeerState, Peers, Unwanted, away_ms_max},
     receipts::Receipts,
     recent_changes::RecentChanges,
     record::Record,
@@ -437,7 +437,7 @@ impl HubState {
     /// Whether a peer was away for so long that its secret is good no more.
     pub(super) fn has_expired(&self, peer: &Peer) -> bool {
         let away_ms = peer.attendance.away_ms(self.elapsed_time());
-        self.level >= level::RENEWALS && away_ms.is_some_and(|away| away > AWAY_MS_MAX)
+        self.level >= level::RENEWALS && away_ms.is_some_and(|away| away > away_ms_max(self.level))
     }
 
     /// All peers, by id.

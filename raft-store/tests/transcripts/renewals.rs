@@ -11,7 +11,8 @@ use loop_raft_store::machine::{Bounds, HubState, Unwanted, apply_command, level,
 use crate::story::apply_nth;
 
 const DAY_MINUTES: u64 = 24 * 60;
-const MONTH_MINUTES: u64 = 30 * DAY_MINUTES;
+/// A peer may be away for so long: the longest pause at its limit of traffic, and four more days.
+const MONTH_MINUTES: u64 = (31 + 4) * DAY_MINUTES;
 /// The number of that bound.
 const PEERS: u32 = 2;
 
@@ -159,4 +160,12 @@ fn hubs_of_before_renew_nothing_and_give_nobodys_place_away() {
     hubs.leaves(1);
     hubs.minutes_pass(DAY_MINUTES + 1);
     assert_eq!(hubs.join(3), Err(RejectionCode::Full));
+}
+
+#[test]
+fn the_released_levels_wait_only_30_days() {
+    let mut hubs = Hubs::at(level::SAFE_DEFAULTS - 1);
+    hubs.leaves(1);
+    hubs.minutes_pass(30 * DAY_MINUTES + 1);
+    assert_eq!(hubs.unwanted(1), Some(Unwanted::Expired));
 }

@@ -376,6 +376,7 @@ async fn damage_does_not_replace_the_last_good_copy() -> Result<()> {
     let id = ann.write("tea", "true words").await?;
     hub.done("archive wait").await?;
     wait_for_true_rows(&hub, 1).await;
+    crate::lost_messages::trim_log(&hub, &ann).await?;
     reword(&hub, id)?;
     assert_exit(&hub, "erase wait --for 1s", 6, "").await?;
     reports(&hub, 5, "cannot be renewed").await;

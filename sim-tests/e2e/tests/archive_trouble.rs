@@ -5,6 +5,7 @@ use std::{fs, os::unix::fs::PermissionsExt, path::Path};
 use anyhow::{Context, Result, anyhow, ensure};
 use loop_net::io::Io;
 use loop_sim_tests::{
+    damage::{copy_folder, files_in},
     expect::eventually,
     hubctl::Said,
     images::{fetch, noise, upload},
@@ -12,11 +13,13 @@ use loop_sim_tests::{
     site::Person,
     system::binary,
 };
+use serde_json::json;
 use tokio::process::Command;
 
 use crate::{
     archive::{Key, lose, reports, settled},
     integrity::{assert_exit, reword, wait_for_true_rows},
+    lost_messages::trim_log,
 };
 
 /// For the commands of `loop-hub-setup` that need root or systemd.
@@ -70,6 +73,34 @@ async fn archive_one_more(hub: &Installation, person: &Person, forum: &str) -> R
         Ok(())
     })
     .await;
+    Ok(())
+}
+
+/// After a snapshot and a restart, the hub no longer has the entries that follow an absent peer's head.
+async fn forget_entries(hub: &mut Installation) -> Result<()> {
+    let snapshot = || fs::read(hub.data_dir().join("snapshots/current.snapshot")).ok();
+    let before = snapshot();
+    hub.hubctl("erase wait --for 1s").await?;
+    eventually("a snapshot", PATIENCE, || async {
+        snapshot().filter(|now| Some(now) != before.as_ref()).context("not yet")
+    })
+    .await;
+    hub.kill().await?;
+    ensure!(hub.starts().await?, "{}", hub.log());
+    Ok(())
+}
+
+/// Follows the advice of a recovery's `report`, and starts the server.
+async fn recover_earlier_copy(
+    hub: &mut Installation,
+    key: &Key,
+    peer: &Installation,
+    report: &Said,
+) -> Result<()> {
+    let advice = report.out.split_once("an earlier copy").and_then(|(_, rest)| rest.split('`').nth(1));
+    let flags = format!("--peer {} {}", peer.data_dir().display(), advice.context("no advice")?);
+    let said = key.recover(hub, &flags).await?;
+    ensure!(said.code == Some(0) && hub.starts().await?, "{said:?}");
     Ok(())
 }
 
@@ -156,18 +187,10 @@ async fn a_damaged_forum_does_not_keep_the_others_out_of_the_archive() -> Result
     peer.kill().await?;
     ann.write("tea", "unarchived").await?;
     wait_for_true_rows(&hub, 1).await;
+    trim_log(&hub, &ann).await?;
     reword(&hub, id)?;
 
-    // After a snapshot and a restart, the hub no longer has the entries that follow the peer's head.
-    let snapshot = || fs::read(hub.data_dir().join("snapshots/current.snapshot")).ok();
-    let before = snapshot();
-    hub.hubctl("erase wait --for 1s").await?;
-    eventually("a snapshot", PATIENCE, || async {
-        snapshot().filter(|now| Some(now) != before.as_ref()).context("not yet")
-    })
-    .await;
-    hub.kill().await?;
-    ensure!(hub.starts().await?, "{}", hub.log());
+    forget_entries(&mut hub).await?;
     peer.start("")?;
     archive_one_more(&hub, &ann, "cake").await?;
     assert_exit(&hub, "status", 5, "damaged on all their peers").await?;
@@ -181,7 +204,98 @@ async fn a_damaged_forum_does_not_keep_the_others_out_of_the_archive() -> Result
     );
     assert_eq!(ann.read("cake").await?.len(), 1);
     lose(&mut hub, scrap.path()).await?;
-    key.recover_from(&mut hub, &peer.data_dir().join("forgotten/archive-1")).await?;
+    recover_earlier_copy(&mut hub, &key, &peer, &said).await?;
+    assert!(ann.read("tea").await?.concat().contains("true words"));
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_returning_peer_keeps_a_changed_forum_until_its_volunteer_is_back() -> Result<()> {
+    let mut hub = Installation::standalone().await?;
+    let scrap = tempfile::tempdir()?;
+    let key = Key::of(&hub).await?;
+    let mut keeper = hub.add_peer("--archive-only", "", None).await?;
+    let mut volunteer = hub.add_volunteer("vera").await?;
+    hub.until("all are here", "status", |said| said["connected_peers"] == 3).await;
+    hub.done("peer pause p1").await?;
+    let ann = Person::new(&hub.url, "Ann", 1)?;
+    ann.write("tea", "true words").await?;
+    hub.done("archive wait").await?;
+    keeper.kill().await?;
+    ann.write("tea", "later").await?;
+    hub.until("the volunteer's copy counts", "forum show f178", |said| said["unconfirmed"] == json!([]))
+        .await;
+    volunteer.kill().await?;
+    forget_entries(&mut hub).await?;
+
+    keeper.start("")?;
+    reports(&hub, 5, "it lacks f178").await;
+    assert!(!keeper.data_dir().join("forgotten").exists());
+    let copy = tempfile::tempdir()?;
+    keeper.kill().await?;
+    copy_folder(&keeper.data_dir(), copy.path())?;
+    keeper.start("")?;
+
+    // With the volunteer's rows, the earlier generation goes, and erasures reach the copy again.
+    volunteer.start("")?;
+    hub.until("the copy is complete", "archive wait", |_| true).await;
+    hub.until("nothing old is left", "erase wait", |_| true).await;
+
+    lose(&mut hub, scrap.path()).await?;
+    keeper.kill().await?;
+    volunteer.kill().await?;
+    copy_folder(copy.path(), &keeper.data_dir())?;
+    let said = key.recover(&hub, &format!("--peer {}", keeper.data_dir().display())).await?;
+    lose(&mut hub, scrap.path()).await?;
+    recover_earlier_copy(&mut hub, &key, &keeper, &said).await?;
+    assert!(ann.read("tea").await?.concat().contains("true words"));
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_damaged_archive_and_damaged_keys_are_written_again() -> Result<()> {
+    let mut hub = Installation::standalone().await?;
+    let scrap = tempfile::tempdir()?;
+    let key = Key::of(&hub).await?;
+    let ann = Person::new(&hub.url, "Ann", 1)?;
+    ann.write("tea", "true words").await?;
+    let mut peer = hub.add_peer("--archive-only", "", None).await?;
+    hub.done("archive wait").await?;
+    assert_exit(&hub, "check", 0, "No damage was found").await?;
+
+    let pieces = peer.data_dir().join("archive/content");
+    let largest = files_in(&pieces)?
+        .into_iter()
+        .map(|name| pieces.join(name))
+        .max_by_key(|piece| piece.metadata().map_or(0, |meta| meta.len()));
+    let anchor = hub.data_dir().join("anchor");
+    for (file, words) in [
+        (largest.context("no piece")?, "damage in the archive of p2"),
+        (peer.data_dir().join("archive/head"), "damage in the archive of p2"),
+        (peer.data_dir().join("identity.json"), "damage in the keys of p2"),
+        (anchor.join("signing-key"), "damage in the keys of p1"),
+        (anchor.join("sites"), "damage in the notes of p1"),
+        (anchor.join("message.key"), "damage in the notes of p1"),
+    ] {
+        let mut bytes = fs::read(&file)?;
+        bytes[40] ^= 1;
+        fs::write(&file, bytes)?;
+        assert_exit(&hub, "check", 0, words).await?;
+        assert_exit(&hub, "check", 0, "No damage was found").await?;
+    }
+
+    // Not even root can replace a folder as if it were a file.
+    let identity = anchor.join("identity.json");
+    fs::remove_file(&identity)?;
+    while fs::create_dir(&identity).is_err() {
+        fs::remove_file(&identity)?;
+    }
+    assert_exit(&hub, "check", 1, "p1 could not repair its keys").await?;
+    reports(&hub, 8, "p1 cannot repair a file").await;
+
+    lose(&mut hub, scrap.path()).await?;
+    peer.kill().await?;
+    key.recover_from(&mut hub, &peer.data_dir()).await?;
     assert!(ann.read("tea").await?.concat().contains("true words"));
     Ok(())
 }

@@ -185,6 +185,12 @@ async fn damage_to_the_only_copy_is_reported_and_repaired_from_a_backup() -> Res
     hub.done(&format!("erase message {} --name f178 --yes", ids[1])).await?;
     write(&hub, 2).await?;
     wait_for_true_rows(&hub, 4).await;
+    // As long as the log has a message, it needs no other copy.
+    reword(&hub, ids[0])?;
+    assert_exit(&hub, "check", 0, "All damage that was found is repaired").await?;
+    wait_for_true_rows(&hub, 4).await;
+
+    crate::lost_messages::trim_log(&hub, &Person::new(&hub.url, "Cy", 3)?).await?;
     hub.kill().await?;
     reword(&hub, ids[0])?;
     flip_a_bit_in_each_file(&hub.data_dir().join("anchor/content"))?;

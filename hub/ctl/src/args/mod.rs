@@ -275,7 +275,7 @@ pub enum Command {
     /// Prints the code, and a link to a page that tells the volunteer what to do with it.
     ///
     /// The code is shown only once: hubs do not store it. A machine that has joined has its own secret, which
-    /// is valid until `hubctl peer remove`, or until the machine has been away for 30 days.
+    /// is valid until `hubctl peer remove`, or until the machine has been away for 35 days.
     Invite(Invite),
     /// List peers that broke a rule, with the evidence and the peers that contradict them, as seen by the
     /// answering hub

@@ -363,7 +363,7 @@ pub enum PeerCommand {
         #[arg(value_name = "PEER")]
         peer: PeerRef,
     },
-    /// Let a peer take forums again, also after `drain` or `remove`, or after more than 30 days away
+    /// Let a peer take forums again, also after `drain` or `remove`, or after more than 35 days away
     Resume {
         /// The peer, by its id or name
         #[arg(value_name = "PEER")]

@@ -6,14 +6,14 @@ use std::{
 };
 
 use loop_admin::AdminError;
-use loop_backup::{NewBackup, Restore, check, decrypt, import};
+use loop_backup::{NewBackup, Restore, check_with_peers, decrypt, import};
 
 use super::environment::Run;
 use crate::view::{CheckView, progress};
 
 impl<I: Read, O: Write, E: Write> Run<I, O, E> {
     pub(super) async fn check(&mut self) -> Result<(), AdminError> {
-        let copies = check(&self.admin, progress::in_items(self.is_watched())).await?;
+        let copies = check_with_peers(&self.admin, progress::in_items(self.is_watched())).await?;
         let hubs =
             progress::awaited("checking the hubs' files", self.is_watched(), self.admin.check_hubs()).await?;
         let view = CheckView::new(copies, hubs);

@@ -48,6 +48,7 @@ impl View for CheckView {
             let CheckReport { bad_copies, indexes_rebuilt, files_repaired, .. } = &self.copies;
             let is_clean = bad_copies.is_empty()
                 && indexes_rebuilt.is_empty()
+                && self.copies.damaged_folders.is_empty()
                 && *files_repaired == 0
                 && found.is_empty();
             lines.push(
@@ -64,6 +65,9 @@ fn lines_of(copies: &CheckReport) -> Vec<String> {
     for BadCopy { forum, peer, wrong_messages, replaced } in &copies.bad_copies {
         let outcome = if *replaced { "; the copy is being replaced" } else { "" };
         lines.push(format!("found      f{forum} on p{peer}, wrong messages: {wrong_messages}{outcome}"));
+    }
+    for damaged in &copies.damaged_folders {
+        lines.push(format!("found      damage in the {} of p{}", damaged.part, damaged.peer));
     }
     for peer in &copies.indexes_rebuilt {
         lines.push(format!("found      a damaged search index on p{peer}; it is being rebuilt"));

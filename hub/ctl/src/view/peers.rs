@@ -158,7 +158,7 @@ impl PeerView {
         let (peer, name) = (self.peer, &self.name);
         self.expired.then(|| {
             format!(
-                "p{peer} {name} was away for more than 30 days, so its secret is good no more: `hubctl peer resume p{peer}` takes it back"
+                "p{peer} {name} was away for more than a month, so its secret is good no more: `hubctl peer resume p{peer}` takes it back"
             )
         })
     }

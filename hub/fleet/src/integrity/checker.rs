@@ -66,7 +66,7 @@ pub struct CopyReport {
     pub wrong: u64,
     /// Messages without a fingerprint.
     pub unverified: u64,
-    /// Messages that a repair found at no donor.
+    /// Messages that a repair found neither at a donor nor in the log.
     pub lost: u64,
     /// The first of these.
     pub lost_ids: Vec<u32>,
@@ -110,7 +110,9 @@ impl<'a> Checker<'a> {
         self.walk(peer, None).await
     }
 
-    /// Checks a copy, and repairs it from `donors`; those that do not answer leave the list. The log brings each repair to all copies.
+    /// Checks a copy, and repairs it from `donors` and from the task log. Donors that do not answer leave the list.
+    ///
+    /// The log brings each repair to all copies.
     pub async fn repair(&mut self, peer: PeerId, donors: &mut Vec<PeerId>) -> Result<CopyReport, CheckError> {
         self.walk(peer, Some(donors)).await
     }
@@ -173,6 +175,7 @@ impl<'a> Checker<'a> {
         mut donors: Option<&mut Vec<PeerId>>,
     ) -> Result<CopyReport, CheckError> {
         let (mut after, mut read, mut report) = (0, 0, CopyReport::default());
+        let mut lost = Missing::new();
         while after < u32::MAX {
             let (mut page, mut found) = self.compare(peer, after).await?;
             if found.wrong() > 0 {
@@ -197,12 +200,45 @@ impl<'a> Checker<'a> {
                 if !Bug::ChangedMessageLost.is_on() {
                     self.repeat_lost_changes(donors, &mut found.missing).await?;
                 }
-                report.lost += found.missing.len() as u64;
-                report.lost_ids.extend(found.missing.keys().take(LOST_IDS_MAX - report.lost_ids.len()));
+                lost.append(&mut found.missing);
             }
             after = page.last;
         }
+
+        self.restore_from_log(&mut lost).await?;
+        report.lost = lost.len() as u64;
+        report.lost_ids = lost.into_keys().take(LOST_IDS_MAX).collect();
         Ok(report)
+    }
+
+    /// Repairs the messages that the task log still has, and takes them out of `missing`.
+    async fn restore_from_log(&self, missing: &mut Missing) -> Result<(), CheckError> {
+        // After a recovery, the log would undo a change before the second witness of it has returned.
+        let awaits_witnesses = self.mesh.presence.witnesses.of(self.forum).is_some()
+            && self.read(|_, forum| forum.gap.is_some())?;
+        if missing.is_empty() || awaits_witnesses {
+            return Ok(());
+        }
+
+        let records: Vec<_> = self.log.read(|state| {
+            let aside = state.aside().get(self.forum).into_iter().flat_map(|kept| kept.records());
+            let all = aside.chain(state.records_after(0));
+            all.filter(|record| record.forum == Some(self.forum)).cloned().collect()
+        });
+        let mut rows = Vec::new();
+        for record in records.iter().rev() {
+            let facts = record.facts().and_then(|body| v1::Facts::decode(body.facts.clone()).ok());
+            let wanted = |fact: v1::Fact| match fact.kind {
+                Some(v1::fact::Kind::MessageStored(row)) if missing.contains_key(&row.id) => Some(row),
+                _ => None,
+            };
+            rows.extend(facts.unwrap_or_default().facts.into_iter().rev().filter_map(wanted));
+            if rows.len() >= REPAIRED_MAX {
+                self.restore(&std::mem::take(&mut rows), missing).await?;
+            }
+            tokio::task::consume_budget().await;
+        }
+        self.restore(&rows, missing).await.map(drop)
     }
 
     async fn compare(&mut self, peer: PeerId, after: u32) -> Result<(Page, Difference), CheckError> {
@@ -382,8 +418,10 @@ impl<'a> Checker<'a> {
             let earlier = was_recovered.then(|| lost_changes::earlier_forms(row)).into_iter().flatten();
             std::iter::once(row.clone()).chain(earlier).find(|form| known.fingerprint(form) == *right)
         };
-        let found: Vec<_> = rows.iter().filter_map(right_form).map(loop_atomjump::restored).collect();
-        let count = found.iter().filter_map(|row| missing.remove(&row.id)).count();
+        let mut found: Vec<_> = rows.iter().filter_map(right_form).map(loop_atomjump::restored).collect();
+        // Of several versions with the same fingerprint, the first one is taken.
+        found.retain(|row| missing.remove(&row.id).is_some());
+        let count = found.len();
         for restored in batches(found) {
             self.propose(restored, Vec::new()).await?;
         }

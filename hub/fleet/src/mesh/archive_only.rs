@@ -9,7 +9,10 @@ pub(super) fn filter(message: Kind) -> Option<Kind> {
         Kind::Records(batch) => Some(Kind::Records(v1::RecordBatch { records: Vec::new(), ..batch })),
         // It needs no records, so none are gone for it.
         Kind::Welcome(welcome) => Some(Kind::Welcome(v1::Welcome { trimmed_through: 0, ..welcome })),
-        Kind::Rows(v1::RowsRequest { kind: Some(rows_request::Kind::Archive(_)), .. })
+        Kind::Rows(v1::RowsRequest {
+            kind: Some(rows_request::Kind::Archive(_) | rows_request::Kind::FolderCheck(_)),
+            ..
+        })
         | Kind::Heartbeat(_)
         | Kind::Review(_)
         | Kind::GoAway(_)

@@ -198,6 +198,9 @@ async fn answer(presence: Arc<Presence>, request: v1::LinkRows, tx: Outgoing) {
                 Some(v1::rows_request::Kind::IndexCheck(check)) => {
                     Duration::from_millis(check.within_ms.into())
                 }
+                Some(v1::rows_request::Kind::FolderCheck(check)) => {
+                    Duration::from_millis(check.within_ms.into())
+                }
                 Some(v1::rows_request::Kind::Archive(_)) => ARCHIVE_WITHIN,
                 _ => ROWS_WITHIN,
             };

@@ -39,6 +39,7 @@ mod open_choice;
 mod overview;
 mod page;
 mod pass_on;
+mod peer_folders;
 mod people;
 mod plan;
 mod plugin_texts;

@@ -28,6 +28,20 @@ pub(super) async fn to_leader<M, N, T, F>(
 where
     F: Future<Output = Result<Response<T>, Status>>,
 {
+    to_leader_within(cx, asked, message, ASK_WITHIN, ask).await
+}
+
+/// Does the same with a question that may take as long as `within`.
+pub(super) async fn to_leader_within<M, N, T, F>(
+    cx: &AdminContext,
+    asked: &Request<N>,
+    message: M,
+    within: Duration,
+    ask: impl FnOnce(Leader, Request<M>) -> F,
+) -> Result<T, Status>
+where
+    F: Future<Output = Result<Response<T>, Status>>,
+{
     if asked.metadata().contains_key(FORWARDED_ONCE) {
         return Err(nobody_leads(cx, "the lead is moving from hub to hub: ask again"));
     }
@@ -38,12 +52,10 @@ where
     };
     let mut request = authorized(Request::new(message), Some(&cx.config.admin_token));
     request.metadata_mut().insert(FORWARDED_ONCE, MetadataValue::from_static("1"));
-    match timeout(ASK_WITHIN, ask(AdminServiceClient::new(channel), request)).await {
+    match timeout(within, ask(AdminServiceClient::new(channel), request)).await {
         Ok(Ok(reply)) => Ok(reply.into_inner()),
         Ok(Err(status)) => Err(refused(cx, leader, &status)),
-        Err(_) => {
-            Err(Status::unavailable(format!("h{leader} leads and did not answer within {ASK_WITHIN:?}")))
-        }
+        Err(_) => Err(Status::unavailable(format!("h{leader} leads and did not answer within {within:?}"))),
     }
 }
 

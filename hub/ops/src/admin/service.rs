@@ -130,6 +130,7 @@ dispatch! { |cx, call|
     check_forum(CheckForumRequest) -> ForumCheck =
         checks::forum(cx, changes::forum_id(call.get_ref().forum_id)?, call.get_ref().repair).await?;
     check_files(CheckFilesRequest) -> FilesCheck = checks::files(cx, &call.get_ref().after).await?;
+    check_peers(CheckPeersRequest) -> CheckPeersReply = super::peer_folders::check(cx, &call).await?;
     clock(ClockRequest) -> ClockReply = clock::serve(cx, call.into_inner()).await?;
     list_bounds(ListBoundsRequest) -> ListBoundsReply = bounds::list(caught_up(cx).await);
     change_bounds(ChangeBoundsRequest) -> ListBoundsReply = bounds::change(cx, call.into_inner()).await?;

@@ -22,6 +22,7 @@ use tonic::Status;
 
 use super::{
     context::ArchiveContext,
+    earlier::has_intact,
     items::{Item, ItemId, Room, Source},
     link::Fault,
     upload::Upload,
@@ -52,7 +53,7 @@ impl Capture {
     /// Writes the base of a generation, with what has not changed since the `previous` one.
     ///
     /// An item that is out of reach is left for later. That excepts the users, and forums of the previous generation, which may have
-    /// their last copy.
+    /// their last copy. With `keeps_previous`, that generation stays on the peer, so its forums can be left for later too.
     pub async fn base(
         mut self,
         (state, index): (HubState, u64),
@@ -60,6 +61,7 @@ impl Capture {
         settings: v1::ArchiveSettings,
         previous: Option<Generation>,
         room: Room,
+        keeps_previous: bool,
     ) -> Result<v1::Blob, Fault> {
         let next_forum = state.ids().forum;
         let snapshot = self.upload.stream(move |out| snapshot::write(&state, out)).await?;
@@ -77,14 +79,18 @@ impl Capture {
                 continue;
             }
             match self.add(&item).await {
-                Err(Fault::Source(why)) if is_at_risk => return Err(Fault::ForumAtRisk(why)),
+                Err(Fault::Source(why)) if is_at_risk && !keeps_previous => {
+                    return Err(Fault::ForumAtRisk(why));
+                }
                 Err(Fault::Source(why)) if item.id() != ItemId::Rows(0) => {
                     tracing::debug!(target: LOG_TARGET, why, "the archive lacks an item for now");
                 }
                 added => added?,
             }
         }
-        if let Some(forum) = previous.and_then(|previous| self.newly_damaged(&previous)) {
+        if let Some(forum) =
+            previous.filter(|_| !keeps_previous).and_then(|previous| self.newly_damaged(&previous))
+        {
             return Err(Fault::ForumAtRisk(format!(
                 "f{forum} is damaged on all its peers, so the archive keeps its intact copy: run `hubctl check`"
             )));
@@ -124,9 +130,7 @@ impl Capture {
 
     fn newly_damaged(&self, previous: &Generation) -> Option<u32> {
         let mut damaged = self.items.rows.iter().filter(|rows| rows.is_damaged).map(|rows| rows.forum_id);
-        damaged.find(|forum| {
-            previous.covers(*forum) && previous.rows.get(forum).is_none_or(|rows| !rows.is_damaged)
-        })
+        damaged.find(|forum| has_intact(previous, *forum))
     }
 
     fn reuse(&mut self, item: &Item, previous: &Generation) -> bool {

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, io, time::Duration};
 
 use bytes::Bytes;
 use futures::{FutureExt, future::BoxFuture};
-use loop_archive::{Error, Store};
+use loop_archive::{Cipher, Error, Generation, Store};
 use loop_hub_fleet::mesh::{ARCHIVE_WITHIN, Mesh};
 use loop_proto::{
     archive::{PAGE_HASHES, hash_list, hashes},
@@ -34,6 +34,8 @@ pub enum Fault {
     /// The same of a forum that the peer's present generation has intact.
     #[error("{0}")]
     ForumAtRisk(String),
+    #[error("it is damaged on that peer's disk")]
+    Damaged,
     #[error(transparent)]
     Copy(#[from] Error),
     #[error(transparent)]
@@ -92,17 +94,46 @@ impl Link {
         Err(Error::Unreachable(format!("{} lists more than {PIECES_MAX} pieces", self.peer)))
     }
 
-    /// Deletes all but the `kept` pieces. Fails before that if one of those is missing.
-    pub async fn retain(&self, kept: &BTreeSet<ContentHash>) -> Result<(), Error> {
+    /// Deletes all but the `kept` and the `spared` pieces. Fails before that if a kept one is missing.
+    pub async fn retain(
+        &self,
+        kept: &BTreeSet<ContentHash>,
+        spared: &BTreeSet<ContentHash>,
+    ) -> Result<(), Error> {
         let listed = self.list(false).await?;
         if let Some(missing) = kept.difference(&listed).next() {
             return Err(Error::MissingPiece(*missing));
         }
-        let garbage: Vec<ContentHash> = listed.difference(kept).copied().collect();
+        let garbage: Vec<ContentHash> =
+            listed.difference(kept).filter(|hash| !spared.contains(hash)).copied().collect();
         for page in garbage.chunks(PAGE_HASHES) {
             self.call(Kind::Delete(hash_list(page))).await?;
         }
         Ok(())
+    }
+
+    /// The generation that the peer has; `None`: none that can be read.
+    pub async fn generation(&self, cipher: &Cipher) -> Result<Option<Generation>, Error> {
+        let Ok(head) = cipher.open_head(&self.fetch(None).await?) else { return Ok(None) };
+        self.generation_of(cipher, head).await
+    }
+
+    /// The generation that a head leads to; `None`: its table of contents is incomplete.
+    pub async fn generation_of(
+        &self,
+        cipher: &Cipher,
+        head: v1::ArchiveHead,
+    ) -> Result<Option<Generation>, Error> {
+        match Generation::load(cipher, head, self).await {
+            Err(Error::MissingPiece(_) | Error::Content(_)) => Ok(None),
+            loaded => loaded.map(Some),
+        }
+    }
+
+    /// Has the peer read all its pieces, and returns whether its generation is whole. The peer deletes the damaged ones.
+    pub async fn is_intact(&self, cipher: &Cipher) -> Result<bool, Error> {
+        let Some(generation) = self.generation(cipher).await? else { return Ok(false) };
+        Ok(generation.pieces.is_subset(&self.list(true).await?))
     }
 
     /// Deletes the copy.

@@ -5,6 +5,7 @@
 
 mod capture;
 mod context;
+mod earlier;
 mod former_keys;
 mod holders;
 mod items;

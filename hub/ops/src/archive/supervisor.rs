@@ -13,7 +13,7 @@ use loop_hub_consensus::duties::{self, Failure, Work};
 use loop_hub_fleet::breaches::{Case, note_breach};
 use loop_proto::{
     ids::PeerId,
-    v1::{self, ArchiveCondition, archive_call::Kind, archive_step::Step},
+    v1::{self, ArchiveCondition, archive_step::Step},
 };
 use loop_raft_store::{
     log_store::Sink,
@@ -27,6 +27,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::{
     context::ArchiveContext,
+    earlier,
     holders::{self, Candidate, Standing},
     link::{Fault, Link},
     writer::{Shared, Tick, Writer, scrubbed_as_of_ms},
@@ -42,7 +43,7 @@ const LOG_TARGET: &str = "loop_hub_ops::admin::archive::supervisor";
 /// The pause after a failure doubles up to this, because an attempt may send much in vain.
 const PAUSE_MAX: Duration = Duration::from_secs(900);
 /// A copy that cannot be continued waits so long for one of its forums, because peers need some seconds after a restart.
-const SET_ASIDE_AFTER: Duration = Duration::from_secs(30);
+const FORUM_AWAITED_FOR: Duration = Duration::from_secs(30);
 
 const KEY_CHANGED: &str = "the group secret has changed, so run `hubctl archive on` as soon as all hubs have it, and keep the new recovery key";
 
@@ -280,14 +281,15 @@ fn note_failure(cx: &ArchiveContext, peer: PeerId, condition: Option<ArchiveCond
 }
 
 async fn keep_writing(shared: Arc<Shared>, peer: PeerId) {
-    let (cx, mut pause, mut blocked_at) = (&shared.cx, Duration::ZERO, None);
+    let (cx, mut pause, mut blocked_at) = (&shared.cx, Duration::ZERO, None::<Instant>);
     let known = || {
         cx.health.archive.copies.lock().get(&peer).map(|progress| progress.copy.clone()).unwrap_or_default()
     };
     loop {
         let link = Link::new(cx, peer);
-        let Err(fault) =
-            async { Writer::open(shared.clone(), link.clone(), known().at_ms > 0).await?.run().await }.await;
+        let has_waited = blocked_at.is_some_and(|at| at.elapsed() >= FORUM_AWAITED_FOR);
+        let writer = Writer::open(shared.clone(), link.clone(), known().at_ms > 0, has_waited);
+        let Err(fault) = async { writer.await?.run().await }.await;
         tracing::warn!(target: LOG_TARGET, %peer, %fault, "cannot write the archive");
         pause = if known().verified_index > 0 { TICK } else { (pause * 2).clamp(TICK, PAUSE_MAX) };
 
@@ -300,15 +302,10 @@ async fn keep_writing(shared: Arc<Shared>, peer: PeerId) {
         note_failure(cx, peer, condition, fault.to_string());
         blocked_at = matches!(fault, Fault::ForumAtRisk(_)).then(|| blocked_at.unwrap_or_else(Instant::now));
         match fault {
-            Fault::ForumAtRisk(_) => {
-                pause = pause.min(SET_ASIDE_AFTER / 3);
-                if blocked_at.is_some_and(|at| at.elapsed() >= SET_ASIDE_AFTER)
-                    && link.call(Kind::SetAside(true)).await.is_ok()
-                {
-                    tracing::warn!(target: LOG_TARGET, %peer, "the archive begins anew without that forum, and the peer keeps the old copy in `forgotten`");
-                    note_empty(cx, peer);
-                    pause = Duration::ZERO;
-                }
+            Fault::ForumAtRisk(_) => pause = pause.min(FORUM_AWAITED_FOR / 3),
+            Fault::Damaged => {
+                cx.health.archive.update(peer, Progress::note_damaged);
+                pause = TICK;
             }
             // If that fails, the next attempt meets the same.
             Fault::NoRoom => drop(make_room(&shared, &link).await),
@@ -324,8 +321,8 @@ async fn keep_writing(shared: Arc<Shared>, peer: PeerId) {
 /// Deletes the unfinished generation. The old one goes too if another peer has a current copy, because one alone may fit.
 async fn make_room(shared: &Shared, link: &Link) -> Result<(), Error> {
     if !shared.cx.health.can_spare_archive_of(link.peer) {
-        if let Some(generation) = shared.generation(link).await? {
-            return link.retain(&generation.pieces).await;
+        if let Some(generation) = link.generation(&shared.cipher).await? {
+            return earlier::delete_others(link, &shared.cipher, &generation).await;
         }
         // The former key still opens this one.
         if let Err(Error::WrongKey) = shared.cipher.open_head(&link.fetch(None).await?) {

@@ -27,6 +27,7 @@ use tokio_util::task::AbortOnDropHandle;
 use super::{
     capture::Capture,
     context::ArchiveContext,
+    earlier,
     former_keys::open_with_former_key,
     items::{self, Coverage, Item, ItemId, Room},
     link::{Fault, Link},
@@ -42,7 +43,7 @@ const IDLE_MS_MAX: u64 = 3_600_000;
 const SEGMENTS_BYTES: (u64, u64) = (16 << 20, 64 << 20);
 /// On a small disk that happens earlier, but not before this.
 const SEGMENTS_BYTES_MIN: u64 = 256 << 10;
-/// A new generation also has the peer check its pieces.
+/// A new generation also reads the whole copy back.
 const GENERATION_AGE_MAX: Duration = Duration::from_secs(24 * 3600);
 /// The same if it has a damaged forum, which may have been repaired since.
 const DAMAGED_AGE_MAX: Duration = Duration::from_secs(600);
@@ -102,27 +103,18 @@ impl Shared {
         Ok(last.insert((range, self.work.run(seal).await??)).1.clone())
     }
 
-    /// Returns a peer's generation if none of its pieces is missing. Otherwise the copy stops counting.
-    async fn intact_generation(&self, link: &Link, head: &[u8]) -> Result<Option<Generation>, Error> {
-        if let Some(generation) = self.generation(link).await?
+    /// Returns whether none of a generation's pieces is missing. Otherwise the copy stops counting.
+    async fn is_complete(&self, link: &Link, found: Option<&Generation>, head: &[u8]) -> Result<bool, Error> {
+        if let Some(generation) = found
             && generation.pieces.is_subset(&link.list(false).await?)
         {
-            return Ok(Some(generation));
+            return Ok(true);
         }
         // After a change of the group secret, the former key still opens the copy.
         if !matches!(self.cipher.open_head(head), Err(Error::WrongKey)) {
             self.cx.health.archive.update(link.peer, Progress::note_unusable);
         }
-        Ok(None)
-    }
-
-    /// The generation that a peer has; `None`: none that can be read.
-    pub async fn generation(&self, link: &Link) -> Result<Option<Generation>, Error> {
-        let Ok(head) = self.cipher.open_head(&link.fetch(None).await?) else { return Ok(None) };
-        match Generation::load(&self.cipher, head, link).await {
-            Err(Error::MissingPiece(_) | Error::Content(_)) => Ok(None),
-            loaded => loaded.map(Some),
-        }
+        Ok(false)
     }
 }
 
@@ -170,6 +162,10 @@ pub(super) struct Writer {
     capture: Capture,
     /// `None`: the peer has no head that can be continued.
     head: Option<v1::ArchiveHead>,
+    /// This is the peer's head if it cannot be continued, followed by the earlier ones that it lists.
+    outdated: Vec<v1::ArchiveHead>,
+    /// The first generation no longer waits for the forums that only the outdated one has.
+    has_waited: bool,
     /// Where the segments end.
     position: v1::LogPosition,
     /// They have all that was written before this, however long it took to send them.
@@ -191,10 +187,19 @@ pub(super) struct Writer {
 
 impl Writer {
     /// Takes over a copy. A head that this server cannot have written is set aside, and never overwritten.
-    pub async fn open(shared: Arc<Shared>, link: Link, has_had_copy: bool) -> Result<Self, Fault> {
+    pub async fn open(
+        shared: Arc<Shared>,
+        link: Link,
+        has_had_copy: bool,
+        has_waited: bool,
+    ) -> Result<Self, Fault> {
         let (log, last_answer) = (&shared.cx.log, link.call(Kind::Open(true)).await?);
         fresh(&shared.cx.log).await?;
-        shared.cx.health.archive.update(link.peer, |progress| progress.copy.bytes = last_answer.bytes);
+        let mut is_damaged = false;
+        shared.cx.health.archive.update(link.peer, |progress| {
+            progress.copy.bytes = last_answer.bytes;
+            is_damaged = take(&mut progress.is_damaged);
+        });
         let (end, synced_at) = (log.state().position(), Instant::now());
         match shared.cipher.open_head(&last_answer.data) {
             Ok(head) if log.read(|state| is_forgotten(&head, state, end.index)) => {
@@ -218,13 +223,19 @@ impl Writer {
             }
         }
 
-        let continued = shared.intact_generation(&link, &last_answer.data).await?.filter(
-            |Generation { head, .. }| {
-                let position = head.position.unwrap_or_default();
-                head.epoch == log.read(HubState::archive_epoch)
-                    && log.state().commands_between(&position, position.index).is_some()
-            },
-        );
+        let found = link.generation(&shared.cipher).await?;
+        let is_whole = shared.is_complete(&link, found.as_ref(), &last_answer.data).await? && !is_damaged;
+        let can_continue = |head: &v1::ArchiveHead| {
+            let position = head.position.unwrap_or_default();
+            is_whole
+                && head.epoch == log.read(HubState::archive_epoch)
+                && log.state().commands_between(&position, position.index).is_some()
+        };
+        let (continued, outdated) = match found {
+            Some(generation) if can_continue(&generation.head) => (Some(generation), Vec::new()),
+            Some(generation) => (None, earlier::with_earlier(generation.head)),
+            None => (None, Vec::new()),
+        };
         Ok(Self {
             tick: shared.tick.subscribe(),
             capture: shared.capture(&link),
@@ -232,6 +243,8 @@ impl Writer {
             coverage: Arc::new(continued.as_ref().map_or(Coverage::NONE, Coverage::of)),
             damaged_forums: continued.as_ref().map_or(0, count_damaged),
             head: continued.map(|generation| generation.head),
+            outdated,
+            has_waited,
             next_segments: None,
             written: None,
             missing: BTreeMap::new(),
@@ -277,11 +290,26 @@ impl Writer {
             || self.shared.cx.log.read(scrubbed_as_of_ms) > written.scrubbed_as_of_ms
             || written.at.elapsed() > age_max
             || written.hubs != self.shared.cx.mesh.group.all().len()
+            || self.has_earlier() && self.damaged_forums == 0 && self.missing_forums().next().is_none()
+    }
+
+    fn has_earlier(&self) -> bool {
+        self.head.as_ref().is_some_and(|head| !head.earlier.is_empty())
+    }
+
+    fn missing_forums(&self) -> impl Iterator<Item = u32> {
+        self.missing.keys().filter_map(|item| match item {
+            ItemId::Rows(forum) => Some(*forum),
+            ItemId::File(_) => None,
+        })
     }
 
     /// Brings the copy up to the last tick.
     async fn follow(&mut self) -> Result<(), Fault> {
         let (Tick { position, taken_at, holders }, cx) = (self.tick.borrow().clone(), &self.shared.cx);
+        if cx.health.archive.copies.lock().get(&self.link.peer).is_some_and(|progress| progress.is_damaged) {
+            return Err(Fault::Damaged);
+        }
         let awaited = position.written_index.max(cx.health.archive.awaited_index.load(Ordering::Relaxed));
         let is_due =
             awaited > self.position.index || self.head.as_ref().is_some_and(|head| head.holders != holders);
@@ -446,7 +474,8 @@ impl Writer {
             }
         };
 
-        self.head = Some(v1::ArchiveHead { epoch, base: Some(base), ..Default::default() });
+        let earlier = self.head.take().map_or_else(|| take(&mut self.outdated), |head| head.earlier);
+        self.head = Some(v1::ArchiveHead { epoch, base: Some(base), earlier, ..Default::default() });
         for segment in self.next_segments.take().unwrap_or_default() {
             if !breakage::is_on(Breakage::ArchiveSkipsEntries) {
                 self.list_segment(segment).await?;
@@ -456,13 +485,28 @@ impl Writer {
         self.generation_failure.clear();
         self.append_with_items().await?;
 
-        let generation = self.load().await?;
-        self.link.retain(&generation.pieces).await?;
+        let mut generation = self.load().await?;
+        self.drop_unneeded_earlier(&mut generation).await?;
+        earlier::delete_others(&self.link, &self.shared.cipher, &generation).await?;
         self.last_answer = self.capture.upload.flush(None).await?;
         self.capture.upload.sent_bytes = 0;
         self.written =
             Some(Written { at: Instant::now(), bytes: self.last_answer.bytes, scrubbed_as_of_ms, hubs });
         self.report(self.position.at_ms);
+        Ok(())
+    }
+
+    /// Takes the earlier generations out of the head, unless they have a forum that this one lacks.
+    async fn drop_unneeded_earlier(&mut self, generation: &mut Generation) -> Result<(), Fault> {
+        let damaged = generation.rows.values().filter(|rows| rows.is_damaged).map(|rows| rows.forum_id);
+        let lacking: Vec<u32> = damaged.chain(self.missing_forums()).collect();
+        let needed =
+            earlier::needed(&self.link, &self.shared.cipher, &generation.head.earlier, &lacking).await?;
+        if needed.len() < generation.head.earlier.len() {
+            generation.head.earlier = needed;
+            self.head = Some(generation.head.clone());
+            self.capture.upload.flush(self.head.as_ref()).await?;
+        }
         Ok(())
     }
 
@@ -480,16 +524,25 @@ impl Writer {
 
         let room = Room::of(&self.last_answer);
         let (shared, link, index) = (self.shared.clone(), self.link.clone(), self.position.index);
+        let is_continued = self.head.is_some();
+        let keeps_previous = !is_continued && self.has_waited;
         Ok(AbortOnDropHandle::new(tokio::spawn(async move {
-            if breakage::is_on(Breakage::ArchiveDeletedEarly) {
-                link.retain(&Default::default()).await?;
-            }
             let mut capture = shared.capture(&link);
+            let previous = link.generation(&shared.cipher).await?;
             capture.upload.known = link.list(true).await?;
-            let previous = shared.generation(&link).await?;
+            let is_intact =
+                previous.as_ref().is_some_and(|previous| previous.pieces.is_subset(&capture.upload.known));
+            if is_continued && !is_intact {
+                return Err(Fault::Damaged);
+            }
+            if breakage::is_on(Breakage::ArchiveDeletedEarly) {
+                link.retain(&Default::default(), &Default::default()).await?;
+                capture.upload.known.clear();
+            }
+
             let (group_id, hubs) = (shared.cx.log.group_id(), u32::try_from(hubs).unwrap_or(u32::MAX));
             let settings = v1::ArchiveSettings { group_id, hubs, ..shared.settings.clone() };
-            capture.base((state, index), items, settings, previous, room).await
+            capture.base((state, index), items, settings, previous, room, keeps_previous).await
         })))
     }
 
@@ -547,11 +600,15 @@ impl Writer {
             return;
         }
         self.shared.cx.health.archive.update(self.link.peer, |progress| {
+            if progress.is_damaged {
+                return;
+            }
             let copy = &mut progress.copy;
             (copy.at_ms, copy.bytes) = (at_ms.max(self.position.at_ms), self.last_answer.bytes);
             copy.lacking = u32::try_from(self.missing.len() + self.damaged_forums).unwrap_or(u32::MAX);
             copy.failure = self.failure();
-            if let Some(written) = &self.written {
+            // An earlier generation still has what was erased since.
+            if let Some(written) = self.written.as_ref().filter(|_| !self.has_earlier()) {
                 copy.scrubbed_as_of_ms = copy.scrubbed_as_of_ms.max(written.scrubbed_as_of_ms);
             }
             // After a failure, a copy must pass a read-back before it counts again.

@@ -21,6 +21,7 @@ mod log_room;
 mod memory;
 mod overload;
 mod own_problems;
+mod peer_folders;
 mod problems;
 mod progress;
 mod refused;

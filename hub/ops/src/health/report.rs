@@ -73,6 +73,7 @@ impl Health {
         self.add_archive(&mut report);
         self.add_reminders(&mut report);
         self.add_refused(&mut report);
+        report.add(self.damaged_peer_folders());
         self.add_problems_of_each_hub(&mut report);
 
         let report = report.finish();

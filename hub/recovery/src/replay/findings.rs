@@ -34,6 +34,13 @@ pub fn describe(found: &Found) -> Report {
             name_of(head)
         ));
     }
+    for head in &generation.head.earlier {
+        report.note(format!(
+            "the archive also has an earlier copy, of {}, with forums that the hubs could not read since. `--history {}` chooses it",
+            utc(position(head).at_ms),
+            name_of(head)
+        ));
+    }
     for history in rejected {
         report.note(format!("another history is left out: {history}"));
     }

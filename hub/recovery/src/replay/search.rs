@@ -69,7 +69,7 @@ struct Offer {
     /// Anybody can claim an id, so a peer is recognised by the hash of its secret.
     secret_hash: Option<[u8; 32]>,
     head: v1::ArchiveHead,
-    store: Box<dyn Store + Send>,
+    store: Arc<dyn Store + Send>,
     is_tried: bool,
 }
 
@@ -161,7 +161,14 @@ impl<'a> Search<'a> {
                 eprintln!("{name} has the archive up to {}", utc(position(&head).at_ms));
                 // It may have the piece that another one lacks.
                 self.offers.iter_mut().for_each(|offer| offer.is_tried = false);
-                self.offers.push(Offer { name, secret_hash, head, store: Box::new(store), is_tried: false });
+                let store: Arc<dyn Store + Send> = Arc::new(store);
+                let offer =
+                    |name, head| Offer { name, secret_hash, head, store: store.clone(), is_tried: false };
+                let earlier =
+                    head.earlier.iter().map(|head| offer(format!("{name} (earlier copy)"), head.clone()));
+                let earlier: Vec<_> = earlier.collect();
+                self.offers.push(offer(name, head));
+                self.offers.extend(earlier);
             }
             Ok(_) => {}
             Err(error) => {

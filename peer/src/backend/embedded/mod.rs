@@ -410,6 +410,10 @@ impl Backend for EmbeddedBackend {
         self.store.check_disk()
     }
 
+    fn verify(&self, within: std::time::Duration) -> Result<bool, BackendError> {
+        self.store.verify(within)
+    }
+
     fn limit_slack(&self, bytes: u64) {
         self.store.limit_slack(bytes);
     }

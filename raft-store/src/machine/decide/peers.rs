@@ -98,7 +98,9 @@ fn free_place(state: &HubState) -> Option<PeerId> {
     let invited: BTreeSet<PeerId> =
         state.join_codes.iter().flat_map(|(_, code)| &code.peers).copied().collect();
     let is_free = |peer: &&Peer| {
-        peer.is_gone(now) && !invited.contains(&peer.id) && state.forums_of(peer.id).next().is_none()
+        peer.is_gone(now, state.level)
+            && !invited.contains(&peer.id)
+            && state.forums_of(peer.id).next().is_none()
     };
     let mut free: Vec<&Peer> = state.peers.iter().filter(is_free).collect();
     free.sort_unstable_by_key(|peer| (peer.attendance.present_ms(now), peer.id));

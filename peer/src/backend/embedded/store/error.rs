@@ -2,7 +2,7 @@
 
 use rusqlite::{
     Error, ErrorCode,
-    ffi::{SQLITE_IOERR_READ, SQLITE_IOERR_SHMSIZE},
+    ffi::{SQLITE_IOERR_READ, SQLITE_IOERR_SHMSIZE, SQLITE_IOERR_SHORT_READ},
 };
 
 use crate::{backend::BackendError, said::DISK_FULL};
@@ -17,9 +17,8 @@ pub fn failed(error: Error) -> BackendError {
     match (error.sqlite_error_code(), error.sqlite_extended_error_code()) {
         // The second is how a full disk shows itself to whoever opens the database.
         (Some(ErrorCode::DiskFull), _) | (_, Some(SQLITE_IOERR_SHMSIZE)) => NO_ROOM,
-        (Some(ErrorCode::DatabaseCorrupt | ErrorCode::NotADatabase), _) | (_, Some(SQLITE_IOERR_READ)) => {
-            BackendError::Damaged(why)
-        }
+        (Some(ErrorCode::DatabaseCorrupt | ErrorCode::NotADatabase), _)
+        | (_, Some(SQLITE_IOERR_READ | SQLITE_IOERR_SHORT_READ)) => BackendError::Damaged(why),
         _ if is_no_value(&error) => BackendError::Damaged(why),
         _ => BackendError::Fatal(why),
     }

@@ -28,14 +28,17 @@ mod search_tables;
 mod snapshot;
 mod undo;
 mod vanished;
+mod verification;
 mod wholeness;
 mod writeback;
 mod writer;
 
 use std::{
     fs::{self, File},
+    os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
     sync::Arc,
+    time::Duration,
 };
 
 use loop_proto::{
@@ -52,6 +55,7 @@ use bulk_load::DeferredIndexes;
 use error::failed;
 use files::{DATABASE, WAL, WAL_INDEX};
 use readers::Readers;
+use vanished::Inodes;
 use writer::{Alarm, Writer};
 
 pub use aside::{is_other_database, remove_set_aside, set_aside, was_any_set_aside};
@@ -76,8 +80,8 @@ pub struct Store {
     lock: Mutex<Option<File>>,
     /// The record through which this process has last scrubbed the database. Locked during a rewrite.
     rewritten_at: Mutex<Option<u64>>,
-    /// The inode of the file that the writer has open.
-    inode: Mutex<Option<u64>>,
+    /// These are the files that the writer has open.
+    inodes: Mutex<Inodes>,
 }
 
 impl Store {
@@ -99,8 +103,8 @@ impl Store {
         let cursor = rows::cursor(&connection).map_err(failed)?;
         let writer = Writer::start(connection, cursor, mode)?;
         let (readers, lock) = (Arc::new(Readers::new(dir.join(DATABASE))), Mutex::new(Some(lock)));
-        let inode = Mutex::new(vanished::inode(dir).map_err(fatal)?);
-        Ok(Self { dir: dir.to_owned(), inode, writer, mode, readers, lock, rewritten_at: Mutex::default() })
+        let inodes = Mutex::new(Inodes::of(dir).map_err(fatal)?);
+        Ok(Self { dir: dir.to_owned(), inodes, writer, mode, readers, lock, rewritten_at: Mutex::default() })
     }
 
     /// Queues rows and the cursor, in order. Waits only while the queue is full.
@@ -150,17 +154,57 @@ impl Store {
         self.writer.check()
     }
 
-    /// Treats a database that was deleted, emptied or replaced as a damaged one. Returns `Unavailable` until its rows are saved.
+    /// Treats a database as damaged if it or its log was deleted or replaced. Returns `Unavailable` until its rows are saved.
     pub fn check_disk(&self) -> Result<(), BackendError> {
         // A rewrite replaces the file on purpose.
         let Some(_no_rewrite) = self.rewritten_at.try_lock() else { return Ok(()) };
-        if !vanished::inode(&self.dir).is_ok_and(|found| found != *self.inode.lock()) {
+        let Ok(found) = Inodes::of(&self.dir) else { return Ok(()) };
+        if found.are_still(*self.inodes.lock()) {
+            *self.inodes.lock() = found;
+            self.renew_lock();
             return Ok(());
         }
         let dir = self.dir.clone();
         let give_up = move |connection: &mut Connection| Ok(vanished::give_up(connection, &dir));
         let damage = self.writer.run_alone(give_up, &|| {})?;
         self.noticed(Err(damage))
+    }
+
+    /// Locks the folder again if the lock's file was deleted, because a second process could start in it.
+    fn renew_lock(&self) {
+        if let Some(held) = &mut *self.lock.lock()
+            && held.metadata().is_ok_and(|meta| meta.nlink() == 0)
+            && let Ok(new) = files::lock(&self.dir)
+        {
+            *held = new;
+        }
+    }
+
+    /// Reads the whole database by a new connection, for about `within` at most. Returns whether only the search index was damaged.
+    pub fn verify(&self, within: Duration) -> Result<bool, BackendError> {
+        let oldest = self.durable();
+        let opened = {
+            let _no_rewrite = self.rewritten_at.lock();
+            verification::open(&self.dir)
+        };
+        let read = opened.and_then(|connection| verification::read_all(connection, &self.dir, within));
+        let (damage, may_be_index) = match read {
+            Ok(cursor) if (oldest..=self.writer.queued_through()).contains(&cursor) => {
+                return self.writer.run_alone(verification::empty_log, &|| {}).map(|()| false);
+            }
+            Ok(cursor) => (format!("the database has the wrong cursor {cursor}"), false),
+            Err(BackendError::Damaged(damage)) => (damage, true),
+            Err(error) => return Err(error),
+        };
+
+        let dir = self.dir.clone();
+        let repair = move |connection: &mut Connection| {
+            let is_repaired = may_be_index
+                && index_damage::discard(connection).is_ok()
+                && verification::open(&dir).and_then(|new| verification::read_all(new, &dir, within)).is_ok();
+            if is_repaired { Ok(true) } else { Err(verification::give_up(connection, &dir, damage)) }
+        };
+        self.writer.run_alone(repair, &|| {})
     }
 
     /// Passes on what came of reading. Damage that it tells of ends all use of the database.
@@ -413,8 +457,8 @@ impl Store {
                 Ok(clean_through)
             };
             let rewritten = self.writer.run_alone(work, &|| {});
-            if let Ok(Some(inode)) = vanished::inode(&self.dir) {
-                *self.inode.lock() = Some(inode);
+            if let Some(inodes) = Inodes::of(&self.dir).ok().filter(|inodes| inodes.has_database()) {
+                *self.inodes.lock() = inodes;
             }
             *rewritten_at = Some(rewritten?);
         }

@@ -9,7 +9,7 @@ use std::{
 use rusqlite::Connection;
 
 use super::{
-    aside::{RESCUED, written_at},
+    aside::{RESCUED, beside, written_at},
     error::{NO_ROOM, failed},
     files::{DATABASE, make_folder, open_private, refused},
     free_pages::Pages,
@@ -18,8 +18,39 @@ use crate::backend::BackendError;
 
 const UNSAVED: BackendError = BackendError::Unavailable("the rows of the missing database are not saved yet");
 
+/// Tells the files that the writer has open from others of the same names.
+#[derive(Clone, Copy)]
+pub struct Inodes {
+    database: Option<u64>,
+    log: Option<u64>,
+}
+
+impl Inodes {
+    pub fn of(dir: &Path) -> io::Result<Self> {
+        let database = inode(dir)?;
+        if database.is_none() {
+            return Ok(Self { database, log: None });
+        }
+        // If the database's name is a link, its log lies beside the target.
+        let log = match fs::metadata(beside(&fs::canonicalize(dir.join(DATABASE))?, "-wal")) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => None,
+            meta => Some(meta?.ino()),
+        };
+        Ok(Self { database, log })
+    }
+
+    /// Returns whether these are still the files that were `open`. SQLite makes the log only when it first needs it.
+    pub fn are_still(self, open: Self) -> bool {
+        self.database == open.database && (open.log.is_none() || self.log == open.log)
+    }
+
+    pub const fn has_database(self) -> bool {
+        self.database.is_some()
+    }
+}
+
 /// The inode of the folder's database; `None`: the file is missing or empty.
-pub fn inode(dir: &Path) -> io::Result<Option<u64>> {
+fn inode(dir: &Path) -> io::Result<Option<u64>> {
     match fs::metadata(dir.join(DATABASE)) {
         Ok(meta) => Ok((meta.len() > 0).then(|| meta.ino())),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
@@ -51,10 +82,11 @@ pub fn give_up(connection: &Connection, dir: &Path) -> BackendError {
             return UNSAVED;
         }
     }
-    BackendError::Damaged(format!("{DATABASE} is missing, or was replaced while this peer ran"))
+    BackendError::Damaged(format!("{DATABASE} or its log is missing, or was replaced while this peer ran"))
 }
 
-fn rescue(connection: &Connection, dir: &Path) -> Result<(), BackendError> {
+/// Copies what the connection can read, also from its cache, into a file among the damaged databases.
+pub fn rescue(connection: &Connection, dir: &Path) -> Result<(), BackendError> {
     make_folder(dir).map_err(|error| refused(dir, &error))?;
     // Otherwise each attempt would fill the disk.
     let needed = Pages::of(connection).map_err(failed)?.used_bytes();

@@ -64,7 +64,7 @@ fn first_damage(connection: &Connection, within: Duration) -> rusqlite::Result<S
                 query.interrupt();
             }
         });
-        let found = connection.query_row("PRAGMA quick_check(1)", [], |row| row.get(0));
+        let found = connection.query_row("PRAGMA integrity_check(1)", [], |row| row.get(0));
         drop(looked);
         found
     })

@@ -244,6 +244,11 @@ impl Writer {
         self.shared.used_bytes.load(Ordering::Relaxed)
     }
 
+    /// The newest record that was queued.
+    pub fn queued_through(&self) -> u64 {
+        self.shared.queued_through.load(Ordering::Relaxed)
+    }
+
     /// Follows the cursor on disk.
     pub fn durable(&self) -> watch::Receiver<u64> {
         self.durable.clone()
