@@ -225,7 +225,7 @@ alerts: ## Test the Prometheus alerts, one fault after another (part of `make te
 	@cargo build-tests
 	@scripts/nextest --workspace --test e2e --no-capture alerts::
 
-damage: ## Test the advice after each file of a hub is damaged in four ways, alone and in a group; CASE=words for some
+damage: ## Damage each file of stopped and running hubs, and of a running peer, and test what follows; CASE=words for some
 	@scripts/install-tools.sh test
 	@cargo build-tests
 	@SIM_PART=all scripts/nextest --workspace --test e2e --no-capture damage::

@@ -10,9 +10,11 @@ mod device_papers;
 mod following;
 mod memory;
 mod mounts;
+mod own_files;
 mod parts;
 mod people;
 mod ports;
+mod small_files;
 pub mod tls;
 mod welcome;
 
@@ -52,8 +54,10 @@ pub use loop_hub_consensus::membership::claim_format;
 use self::{
     anchor::Anchor,
     following::watch_raft,
+    own_files::OwnFiles,
     parts::Parts,
     ports::{Ports, lasting_max},
+    small_files::SmallFiles,
 };
 
 use crate::{
@@ -68,9 +72,6 @@ use crate::{
 const DRAIN_WITHIN: Duration = Duration::from_secs(3);
 /// The same for a hub that was removed. It hears of no more commits, so requests that wait for one must go to another hub.
 const DRAIN_REMOVED_WITHIN: Duration = Duration::from_millis(200);
-
-/// This and the other waits of a stop must fit into the 30 seconds that the package's unit allows.
-const FILES_CHECKED_WITHIN: Duration = Duration::from_secs(10);
 
 /// Runs a hub until `shutdown`, then takes it down gracefully. Boxed: as a public `async fn` it would have a whole hub compiled for this
 /// crate's unit tests, which start none.
@@ -92,6 +93,9 @@ async fn live(
     shutdown: CancellationToken,
 ) -> Result<(), HubError> {
     telemetry::describe();
+    // The hubs of a simulation have no files of their own.
+    let small_files =
+        if env.sink() == Sink::Thread { SmallFiles::keep(&config) } else { SmallFiles::default() };
     let ports = Ports::bind(&env, &config).await?;
     env.listening().notify_one();
     let hub_down = CancellationToken::new();
@@ -114,6 +118,8 @@ async fn live(
     let mut servers = hub.serve(ports, metrics.clone());
     let mut duties = hub.start_duties(metrics, https);
     duties.extend(welcome.map(spawn));
+    let own_files = OwnFiles::new(&hub, small_files);
+    duties.push(spawn(own_files.clone().run()));
     let membership = hub.membership();
     let mut drain_within = DRAIN_WITHIN;
     let ended = match membership.bootstrap_or_join().await {
@@ -126,7 +132,7 @@ async fn live(
             }
             tokio::select! {
                 () = shutdown.cancelled() => {
-                    check_files_before_stop(&hub).await;
+                    own_files.check_before_stop().await;
                     Ok(())
                 }
                 fatal = watch_raft(&hub.raft) => Err(advice::after_stop(&hub.config, &fatal)),
@@ -170,15 +176,6 @@ async fn live(
         tracing::warn!(%error, "Raft did not end cleanly");
     }
     ended
-}
-
-/// Repairs a damaged snapshot or log from the state in memory, which is gone after the stop.
-async fn check_files_before_stop(hub: &Parts) {
-    match timeout(FILES_CHECKED_WITHIN, hub.log.duties().run_now(raft::OWN_FILES.name)).await {
-        Ok(Some(outcome)) if outcome.is_failing => tracing::error!("{}", outcome.error),
-        Ok(_) => {}
-        Err(_) => tracing::warn!("the hub stops before it has finished checking its snapshot and log"),
-    }
 }
 
 /// Waits for the servers to finish their open requests.
@@ -230,7 +227,6 @@ impl Parts {
             spawn(raft::elect_on_timeout(self.elections(), self.env.io.clone())),
             spawn(raft::succeed(self.elections())),
             spawn(self.scrubber.clone().run(self.config.hub_id.get(), self.raft.clone(), self.log.clone())),
-            spawn(self.scrubber.clone().check_files(self.raft.clone(), self.log.clone())),
             spawn(self.link_keeper().run()),
             spawn(loop_hub_consensus::rotation::finish(
                 self.mesh.group.clone(),

@@ -9,15 +9,11 @@ use loop_net::{
     private_file,
     tls::{Authority, GroupKey},
 };
-use loop_proto::hub_folder::{ADMIN_TOKEN_FILE, GROUP_FILE};
+use loop_proto::hub_folder::{ADMIN_TOKEN_FILE, AWAITED_FILE, GROUP_FILE, TOKEN_HASH_FILE};
 use tokio_util::sync::CancellationToken;
 
 use crate::group_file;
 
-/// While a rotation is under way, this file has the ids of its hubs.
-const AWAITED_FILE: &str = "rotation-hubs";
-/// This file has a hash of the admin token, by which the next start notices a new one.
-const TOKEN_HASH_FILE: &str = "admin-token-hash";
 /// A peer that has slept through more rotations needs a new join code. Each one makes every handshake longer.
 const REVOKED_MAX: usize = 8;
 

@@ -32,6 +32,12 @@ pub const NO_GROUP_FILE: &str = "no-group-file";
 /// The admin token of a hub that has [`GROUP_FILE`] or was given no token, for operators on its machine.
 pub const ADMIN_TOKEN_FILE: &str = "admin-token";
 
+/// This file has a hash of the admin token, by which the next start notices a new one.
+pub const TOKEN_HASH_FILE: &str = "admin-token-hash";
+
+/// While a rotation is under way, this file has the ids of its hubs.
+pub const AWAITED_FILE: &str = "rotation-hubs";
+
 /// Where that hub serves operators, as `host:port`.
 pub const OPS_ADDRESS_FILE: &str = "ops-address";
 

@@ -47,9 +47,9 @@ const LOOK_EVERY: Duration = Duration::from_secs(6 * 3600);
 const MINUTE: Duration = Duration::from_secs(60);
 const DAY: Duration = Duration::from_secs(86_400);
 /// The file with the account's key, beside the certificate's.
-const ACCOUNT_KEY: &str = "account.pem";
+pub const ACCOUNT_KEY: &str = "account.pem";
 /// This file, beside the certificate's, has the directory of the authority that has given it.
-const ISSUER_FILE: &str = "issued-by";
+pub const ISSUER_FILE: &str = "issued-by";
 
 const CERTIFICATE: Duty = Duty {
     name: "certificate",

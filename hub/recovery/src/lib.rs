@@ -4,7 +4,8 @@
 //! - [`replay`] makes a new server from the archive on the peers of a lost one.
 //!
 //! Both serve no visitor, and change the data folder only in their last step. This crate starts no server: the hub passes in the
-//! temporary hub and the rescue port as callbacks. A running hub also uses [`site_notes`], [`rebuild`] and [`losses`] for its anchor.
+//! temporary hub and the rescue port as callbacks. A running hub also uses [`site_notes`], [`rebuild`] and [`losses`] for its anchor,
+//! and [`log_check`] for its log.
 
 #![doc(hidden)]
 
@@ -16,6 +17,7 @@ mod entry_file;
 mod exchange;
 mod files;
 pub mod image_notes;
+pub mod log_check;
 pub mod log_reader;
 pub mod losses;
 mod outside;

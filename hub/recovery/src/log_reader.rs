@@ -23,14 +23,15 @@ use crate::{
 pub const ARGUMENT: &str = "read-log-copy";
 const DAMAGED: u8 = 3;
 /// The log cannot be read for a reason that is no damage.
-const FAILED: u8 = 4;
+pub(crate) const FAILED: u8 = 4;
 
-/// Prints the entries of the log that the arguments name, each after its length.
+/// Prints the entries of the log that the arguments name, each after its length. A third argument is the stamp that the log must reach.
 pub fn main(arguments: &[OsString]) -> ExitCode {
-    let [engine, dir] = arguments else { return ExitCode::from(FAILED) };
+    let [engine, dir, rest @ ..] = arguments else { return ExitCode::from(FAILED) };
+    let stamp = rest.first().and_then(|stamp| stamp.to_str()?.parse().ok()).unwrap_or(0);
     let engine = if engine == "Segment" { Engine::Segment } else { Engine::Sled };
     let (mut out, mut written) = (BufWriter::new(io::stdout().lock()), Ok(()));
-    let read = salvage::read_entries(&LogStoreConfig::new(dir, engine), &mut |entry| {
+    let read = salvage::read_entries(&LogStoreConfig::new(dir, engine), stamp, &mut |entry| {
         if written.is_ok() {
             written = write_entry(&mut out, entry);
         }

@@ -1,12 +1,17 @@
 //! Keeps a hub and a recovery from using a data folder that they would harm.
 
-use std::{fs::File, os::unix::fs::MetadataExt, path::Path};
+use std::{
+    fs::{DirEntry, File},
+    io,
+    os::unix::fs::MetadataExt,
+    path::Path,
+};
 
 use anyhow::{Context, Result, bail, ensure};
 use loop_hub_recovery::advice::{PREFER_ARCHIVE, RECOVER, is_alone};
 use loop_net::paths;
 use loop_proto::hub_folder::{LOG_FOLDER, SNAPSHOT_FOLDER};
-use loop_raft_store::log_store::disk::RealDir;
+use loop_raft_store::log_store::disk::{LOCK, RealDir};
 
 use crate::config::HubConfig;
 
@@ -30,7 +35,7 @@ impl Lock {
         ensure!(folder.try_lock().is_ok(), "another recovery runs in {shown}");
         let log = data_dir.join(LOG_FOLDER);
         let log = match log.exists().then(|| RealDir::open(&log)).transpose() {
-            Err(error) if error.kind() == std::io::ErrorKind::ResourceBusy => {
+            Err(error) if error.kind() == io::ErrorKind::ResourceBusy => {
                 bail!("a hub runs in {shown}: stop it first")
             }
             log => log?,
@@ -42,7 +47,9 @@ impl Lock {
 /// Fails if a hub that is alone has a snapshot and no log. It would go on from the snapshot, and give ids out again.
 pub fn check_has_log(config: &HubConfig) -> Result<()> {
     let [log, snapshots] = [LOG_FOLDER, SNAPSHOT_FOLDER].map(|name| config.data_dir.join(name));
-    let is_empty = std::fs::read_dir(&log).map_or(!log.exists(), |mut items| items.next().is_none());
+    // A hub that was killed while it made the folder again may have left only the lock.
+    let is_lock = |item: io::Result<DirEntry>| item.is_ok_and(|item| item.file_name() == LOCK);
+    let is_empty = std::fs::read_dir(&log).map_or(!log.exists(), |mut items| items.all(is_lock));
     ensure!(
         !(is_empty && snapshots.join("current.snapshot").exists() && is_alone(&config.consensus())),
         "the Raft log in {} is missing. If it was moved, or its disk is not mounted, bring it back. Otherwise {RECOVER}. \

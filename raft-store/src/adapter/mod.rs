@@ -317,6 +317,18 @@ impl SnapshotCheck {
         self.work.run(move || file.verify()).await?
     }
 
+    /// Returns whether the folder and the file still have their names. This does not read the file.
+    pub async fn is_in_place(&self) -> io::Result<bool> {
+        let Some(file) = self.file.upgrade() else { return Ok(true) };
+        self.work.run(move || file.is_in_place()).await
+    }
+
+    /// Makes the folder and its lock again if they are gone, and returns whether that was so.
+    pub async fn mend_folder(&self) -> io::Result<bool> {
+        let Some(file) = self.file.upgrade() else { return Ok(false) };
+        self.work.run(move || file.mend_folder()).await?
+    }
+
     /// Fails if a new snapshot could not be written. Raft would stop the hub for that.
     pub async fn try_writing(&self) -> io::Result<()> {
         let Some(file) = self.file.upgrade() else { return Ok(()) };

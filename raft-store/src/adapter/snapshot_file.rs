@@ -123,11 +123,17 @@ impl SnapshotFile {
     pub fn verify(&self) -> io::Result<()> {
         let found = {
             let _turn = self.turn.lock();
-            if self.current().is_none() {
+            let current = self.current();
+            if current.is_none() && !self.dir.list()?.iter().any(|name| name == NAME) {
                 return Ok(());
             }
-            self.read()?.snapshot
+            let found = self.read()?;
+            if current.is_none_or(|current| current.meta.last_log_id != found.meta.last_log_id) {
+                return Err(self.unusable("another snapshot has taken its place"));
+            }
+            found.snapshot
         };
+        found.file.file.drop_cache();
         let mut hasher = crc32fast::Hasher::new();
         for offset in (0..found.size()).step_by(VERIFIED_AT_ONCE) {
             hasher.update(&found.read(offset, VERIFIED_AT_ONCE)?);
@@ -137,6 +143,19 @@ impl SnapshotFile {
         } else {
             Err(self.unusable("its checksum does not match"))
         }
+    }
+
+    /// Returns whether the folder and the file still have their names. This does not read the file.
+    pub fn is_in_place(&self) -> bool {
+        self.dir.is_in_place() && (self.current().is_none() || self.dir.open(NAME).is_ok())
+    }
+
+    /// Makes the folder and its lock again if they are gone, and returns whether that was so.
+    pub fn mend_folder(&self) -> io::Result<bool> {
+        if self.dir.is_in_place() {
+            return Ok(false);
+        }
+        self.dir.restore().map(|()| true)
     }
 
     /// Fails if the folder takes no new file.

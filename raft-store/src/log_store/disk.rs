@@ -5,13 +5,14 @@
 
 use std::{
     fs, io,
-    os::unix::fs::{DirBuilderExt, FileExt, OpenOptionsExt},
+    os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, OpenOptionsExt},
     path::{Path, PathBuf},
     sync::Arc,
     time::Duration,
 };
 
 use loop_proto::folder_lock;
+use parking_lot::Mutex;
 
 /// One directory of files. Names are plain file names.
 pub trait Dir: Send + Sync {
@@ -34,6 +35,14 @@ pub trait Dir: Send + Sync {
     fn sync_takes(&self) -> Duration {
         Duration::ZERO
     }
+    /// Returns whether the directory is still at its path, with the lock that keeps other users out.
+    fn is_in_place(&self) -> bool {
+        true
+    }
+    /// Makes the directory and its lock again, after somebody has deleted or moved them.
+    fn restore(&self) -> io::Result<()> {
+        Ok(())
+    }
 }
 
 /// One open file.
@@ -52,6 +61,28 @@ pub trait File: Send + Sync {
     fn sync_data(&self) -> io::Result<()>;
     /// Makes contents and all metadata last.
     fn sync_all(&self) -> io::Result<()>;
+    /// Returns the number that tells this file from a copy, if the disk has such numbers.
+    fn inode(&self) -> Option<u64> {
+        None
+    }
+    /// Makes the next reads come from the disk, and not from the system's cache.
+    fn drop_cache(&self) {}
+}
+
+/// Returns whether `name` still leads to this open file. Otherwise the next start would not find what is written to it.
+pub(crate) fn is_named(dir: &dyn Dir, name: &str, file: &dyn File) -> bool {
+    dir.open(name).is_ok_and(|found| found.inode() == file.inode())
+}
+
+/// Does the same as [`is_named`] for a file of this machine.
+pub(super) fn is_at(path: &Path, file: &fs::File) -> bool {
+    matches!((fs::metadata(path), file.metadata()), (Ok(found), Ok(open)) if found.ino() == open.ino())
+}
+
+/// Does the same as [`File::drop_cache`] for a file of this machine.
+pub(super) fn drop_cache(file: &fs::File) {
+    // If the system refuses, a check still finds all damage that has passed through the cache.
+    let _ = rustix::fs::fadvise(file, 0, None, rustix::fs::Advice::DontNeed);
 }
 
 /// Reads exactly `buffer.len()` bytes.
@@ -91,8 +122,7 @@ pub fn replace(
 #[derive(Debug)]
 pub struct RealDir {
     path: PathBuf,
-    // Held for its lock.
-    _lock: fs::File,
+    lock: Mutex<fs::File>,
 }
 
 /// The name of the lock file; it stays when the directory is closed.
@@ -106,15 +136,19 @@ const FILE_MODE: u32 = 0o600;
 impl RealDir {
     /// Opens the directory, making it and its parents where they are missing. `ResourceBusy` if it is in use.
     pub fn open(path: &Path) -> io::Result<Self> {
-        make_dirs(path)?;
-        let mut options = fs::OpenOptions::new();
-        options.create(true).truncate(false).write(true).mode(FILE_MODE);
-        let lock = options.open(path.join(LOCK))?;
-        match folder_lock::take(&lock) {
-            Ok(()) => Ok(Self { path: path.to_owned(), _lock: lock }),
-            Err(fs::TryLockError::WouldBlock) => Err(io::ErrorKind::ResourceBusy.into()),
-            Err(fs::TryLockError::Error(error)) => Err(error),
-        }
+        Ok(Self { path: path.to_owned(), lock: Mutex::new(make_and_lock(path)?) })
+    }
+}
+
+fn make_and_lock(path: &Path) -> io::Result<fs::File> {
+    make_dirs(path)?;
+    let mut options = fs::OpenOptions::new();
+    options.create(true).truncate(false).write(true).mode(FILE_MODE);
+    let lock = options.open(path.join(LOCK))?;
+    match folder_lock::take(&lock) {
+        Ok(()) => Ok(lock),
+        Err(fs::TryLockError::WouldBlock) => Err(io::ErrorKind::ResourceBusy.into()),
+        Err(fs::TryLockError::Error(error)) => Err(error),
     }
 }
 
@@ -177,6 +211,17 @@ impl Dir for RealDir {
     fn sync(&self) -> io::Result<()> {
         sync_dir(&self.path)
     }
+
+    fn is_in_place(&self) -> bool {
+        is_at(&self.path.join(LOCK), &self.lock.lock())
+    }
+
+    fn restore(&self) -> io::Result<()> {
+        if !self.is_in_place() {
+            *self.lock.lock() = make_and_lock(&self.path)?;
+        }
+        Ok(())
+    }
 }
 
 /// A file, and the directory that it was opened in.
@@ -237,6 +282,14 @@ impl File for RealFile {
 
     fn sync_all(&self) -> io::Result<()> {
         self.0.sync_all()
+    }
+
+    fn inode(&self) -> Option<u64> {
+        self.0.metadata().ok().map(|metadata| metadata.ino())
+    }
+
+    fn drop_cache(&self) {
+        drop_cache(&self.0);
     }
 }
 

@@ -38,6 +38,8 @@ pub(crate) struct Recovered {
     pub meta: Meta,
     pub first: u64,
     pub next: u64,
+    /// This is at least the last [`LogEngine::stamp`], if the files could be read up to there.
+    pub stamp: u64,
 }
 
 /// The writing half; one thread owns it. Operations take effect in order: after a crash, what is found is a
@@ -63,6 +65,13 @@ pub(crate) trait LogEngine: Send {
     fn compact(&mut self, _may_begin: bool) -> Result<bool, LogError> {
         Ok(false)
     }
+    /// Returns whether the files that the engine writes to still have their names.
+    fn is_in_place(&self) -> bool;
+    /// Writes out everything so far, and returns a *stamp*: a number that stands for the present end of the files.
+    ///
+    /// A start takes damage behind the last entry for a write that was cut short. That loses nothing yet, but it would lose all
+    /// later entries. Only the stamp shows such damage.
+    fn stamp(&mut self) -> Result<u64, LogError>;
 
     /// The reading half.
     fn reader(&self) -> Arc<dyn EngineReader>;

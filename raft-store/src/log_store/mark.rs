@@ -11,11 +11,12 @@ use std::{io, sync::Arc};
 use loop_proto::v1;
 
 use super::{
-    disk::{Dir, File, read_exact_at},
+    disk::{self, Dir, File, read_exact_at},
     error::{Corruption, LogError},
 };
 
 pub(super) const NAME: &str = "acknowledged";
+const NEW_NAME: &str = "acknowledged.new";
 const MAGIC: [u8; 4] = *b"ACK2";
 /// Magic, index, vote, checksum: within one disk sector, so a torn mark is not to be feared.
 const SIZE: usize = 4 + 8 + 17 + 4;
@@ -62,6 +63,22 @@ impl Mark {
         Ok(mark)
     }
 
+    /// Returns what has been acknowledged so far.
+    pub const fn acknowledged(&self) -> Acknowledged {
+        self.at
+    }
+
+    /// Returns whether the next start would find this mark.
+    pub fn is_intact(&self, dir: &dyn Dir) -> bool {
+        disk::is_named(dir, NAME, &*self.file) && read(&*self.file).is_ok_and(|found| found == Some(self.at))
+    }
+
+    /// Puts a new file in the place of the mark's.
+    pub fn rewrite(&mut self, dir: &dyn Dir) -> io::Result<()> {
+        self.file = disk::replace(dir, NEW_NAME, NAME, |file| file.write_at(&encode(self.at), 0))?;
+        Ok(())
+    }
+
     /// Notes that this much is synced.
     pub fn raise(&mut self, synced: Acknowledged) -> io::Result<()> {
         let at = Acknowledged { next: synced.next.max(self.at.next), vote: synced.vote };
@@ -85,7 +102,10 @@ impl Mark {
 }
 
 /// What a log that holds `found` has lost of what was `acknowledged`: the entry, the place, and in words.
-fn lacks(found: Acknowledged, acknowledged: Acknowledged) -> Option<(Option<u64>, &'static str, String)> {
+pub(super) fn lacks(
+    found: Acknowledged,
+    acknowledged: Acknowledged,
+) -> Option<(Option<u64>, &'static str, String)> {
     // Votes only ever grow in this order.
     let order = |vote: &v1::RaftVote| (vote.term, vote.node_id, vote.committed);
     if found.next < acknowledged.next {
@@ -97,7 +117,7 @@ fn lacks(found: Acknowledged, acknowledged: Acknowledged) -> Option<(Option<u64>
     Some((None, "vote", format!("that of term {} was acknowledged and is missing", vote.term)))
 }
 
-fn encode(at: Acknowledged) -> [u8; SIZE] {
+pub(super) fn encode(at: Acknowledged) -> [u8; SIZE] {
     let mut bytes = [0; SIZE];
     bytes[..4].copy_from_slice(&MAGIC);
     bytes[4..12].copy_from_slice(&at.next.to_be_bytes());

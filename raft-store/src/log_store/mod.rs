@@ -4,6 +4,7 @@
 //! cache of the newest entries, and the refusal to go on after damage. Where the bytes go is an engine's matter.
 //! Never knows what a command means.
 
+pub mod check;
 pub mod disk;
 mod engine;
 mod error;
@@ -148,7 +149,7 @@ struct Inner {
     room_total: usize,
     counters: Arc<Counters>,
     /// Last, for its lock: the next user must find everything closed.
-    _disk: Arc<dyn Dir>,
+    disk: Arc<dyn Dir>,
 }
 
 enum SinkState {
@@ -211,7 +212,7 @@ impl LogStore {
         recovered: Recovered,
         mark: Mark,
     ) -> Result<Self, LogError> {
-        let Recovered { meta, first, next } = recovered;
+        let Recovered { meta, first, next, .. } = recovered;
         let reader = engine.reader();
         let purged = meta.purged.as_ref().map(log_id_from_proto);
         let last = if next > first {
@@ -252,7 +253,7 @@ impl LogStore {
             }
         };
         let LogStoreConfig { dir, engine, .. } = config;
-        let inner = Inner { dir, engine, sink, state, reader, room, room_total, counters, _disk: disk };
+        let inner = Inner { dir, engine, sink, state, reader, room, room_total, counters, disk };
         Ok(Self { inner: Arc::new(inner) })
     }
 

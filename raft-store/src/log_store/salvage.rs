@@ -1,11 +1,12 @@
-//! Reads what is left of a log that may be damaged, for `loop-hub doctor` and `loop-hub recover`. A running hub never uses it.
+//! Reads what is left of a log that may be damaged, for `loop-hub doctor` and `loop-hub recover`. A running hub has only
+//! another process use it, on a copy.
 
 use std::{fs, io, os::unix::fs::FileExt, path::Path, sync::Arc};
 
 use bytes::Bytes;
 
 use super::{
-    LogError, LogStoreConfig,
+    Corruption, LogError, LogStoreConfig,
     disk::RealDir,
     engine::entry_crc,
     mark::{self, Acknowledged, Mark},
@@ -23,8 +24,13 @@ const ENTRY_TAG: u8 = 0x0a;
 
 /// Passes the encoded entries to `visit` in order, as far as the engine has them, and fails if a hub would not start on this log.
 ///
-/// The engines rewrite their files, and sled may panic on damage. So give this a copy, in a process that may abort.
-pub fn read_entries(config: &LogStoreConfig, visit: &mut dyn FnMut(&[u8])) -> Result<(), LogError> {
+/// The engines rewrite their files, and sled may panic on damage. So give this a copy, in a process that may abort. A copy of
+/// a running hub's log must reach the `stamp` that [`super::check`] has given it. For any other log, that is 0.
+pub fn read_entries(
+    config: &LogStoreConfig,
+    stamp: u64,
+    visit: &mut dyn FnMut(&[u8]),
+) -> Result<(), LogError> {
     let disk = Arc::new(RealDir::open(&config.dir).map_err(LogError::io(&config.dir, "open the directory"))?);
     let (engine, recovered) = open_engine(config, disk.clone())?;
     let (reader, mut next) = (engine.reader(), recovered.first);
@@ -33,6 +39,16 @@ pub fn read_entries(config: &LogStoreConfig, visit: &mut dyn FnMut(&[u8])) -> Re
         let Some(last) = records.last() else { break };
         next = last.index + 1;
         records.iter().for_each(|record| visit(&record.bytes));
+    }
+    if recovered.stamp < stamp {
+        let what = "its last writes cannot be read".to_owned();
+        return Err(Corruption {
+            dir: config.dir.clone(),
+            index: None,
+            place: "end of the log".into(),
+            what,
+        }
+        .into());
     }
     Mark::open(&*disk, Acknowledged { next: recovered.next, vote: recovered.meta.vote }).map(drop)
 }

@@ -12,14 +12,11 @@ use openraft::{
     storage::{IOFlushed, RaftLogStorage},
 };
 
-use super::{Engine, LogError, LogStore, SinkState, read_engine, state::State, tail::weight, wal::Op};
+use super::{LogError, LogStore, SinkState, read_engine, state::State, tail::weight, wal::Op};
 use crate::raft_types::{Entry, HubRaft, LogId, Vote};
 
 /// Most of a range that replication gets at once. Larger messages would hold up what is behind them.
 const READ_BYTES: usize = 1 << 20;
-
-/// A check holds about so many bytes of entries in memory.
-const VERIFIED_AT_ONCE: usize = 1 << 20;
 
 impl LogStore {
     /// Entries of `start..end` that are there, from the first on, until their weight passes `max_bytes`; at least
@@ -50,32 +47,6 @@ impl LogStore {
                 state.failed = Some(error.clone());
             }
             return found;
-        }
-    }
-
-    /// Reads the entries that are on disk and not yet purged. The log goes on after an error, so that it can be replaced.
-    ///
-    /// A log in sled is not read, because sled may end the process that finds its damage.
-    #[doc(hidden)]
-    pub async fn verify(&self) -> Result<(), LogError> {
-        let mut start = 0;
-        let end =
-            if self.inner.engine == Engine::Segment { self.inner.state.lock().persisted_next } else { 0 };
-        loop {
-            let (end, truncations) = {
-                let state = self.inner.state.lock();
-                start = start.max(state.first);
-                (end.min(state.persisted_next), state.truncations)
-            };
-            if start >= end {
-                return Ok(());
-            }
-            let found = self.read_cold(start, end, VERIFIED_AT_ONCE).await;
-            let state = self.inner.state.lock();
-            // Entries that were purged or truncated meanwhile are rightly gone.
-            if state.truncations == truncations && state.first <= start {
-                start += found?.len().max(1) as u64;
-            }
         }
     }
 

@@ -35,6 +35,9 @@ const ENCODED_BYTES: usize = 1 << 20;
 /// Told when what it asked for is durable.
 pub(crate) type Done = oneshot::Sender<Result<(), LogError>>;
 
+/// A job that gets the log's files between two writes. If it fails, the log has failed.
+pub(crate) type Job = Box<dyn FnOnce(&mut dyn LogEngine, &mut Mark) -> Result<(), LogError> + Send>;
+
 /// One request.
 pub(crate) enum Op {
     Append {
@@ -66,6 +69,7 @@ pub(crate) enum Op {
         may_begin: bool,
         has_more: oneshot::Sender<bool>,
     },
+    Run(Job),
 }
 
 enum Waiter {
@@ -245,6 +249,11 @@ impl Wal {
             Op::Compact { may_begin, has_more } => {
                 // Whoever asked may have given up.
                 let _ = has_more.send(healthy && self.engine.compact(may_begin)?);
+            }
+            Op::Run(job) => {
+                if healthy {
+                    job(&mut *self.engine, &mut self.mark)?;
+                }
             }
             Op::Purge(id) => {
                 self.next = self.next.max(id.index() + 1);

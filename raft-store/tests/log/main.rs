@@ -1,5 +1,6 @@
 //! The durable log: one store, two engines, damaged and full disks, power cuts, and Raft on top of it.
 
+mod check;
 mod crash;
 mod damage;
 mod disk;

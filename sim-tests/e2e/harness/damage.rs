@@ -1,7 +1,8 @@
-//! Damages the files of stopped hubs, and knows what a server should have afterwards.
+//! Damages the files of hubs and peers, and knows what a server should have afterwards.
 
 use std::{
     fs,
+    os::unix::fs::FileExt,
     path::{Path, PathBuf},
     process::Command,
 };
@@ -46,14 +47,7 @@ impl Harm {
     /// Does it to a file.
     pub fn strike(self, file: &Path) -> Result<()> {
         let mut bytes = fs::read(file)?;
-        // Most of a segment is reserved and empty.
-        let blocks = bytes.chunks(BLOCK_BYTES).rposition(|block| *block != [0; BLOCK_BYTES]).unwrap_or(0) + 1;
-        let used = &bytes[..bytes.len().min(blocks * BLOCK_BYTES)];
-        let after = |words: &&str| {
-            Some(used.windows(words.len()).rposition(|found| found == words.as_bytes())? + words.len())
-        };
-        let middle = used.iter().rposition(|byte| *byte != 0).unwrap_or(0) / 2;
-        let at = TARGETS.iter().find_map(after).unwrap_or(middle);
+        let at = weak_spot(&bytes);
         match self {
             Self::FlippedBit => bytes[at] ^= 1,
             Self::ZeroedBlock => {
@@ -64,6 +58,41 @@ impl Harm {
         }
         Ok(fs::write(file, bytes)?)
     }
+
+    /// Does it to a file or folder that a program is using. Only the harmed bytes are written, so the program's own writes stay.
+    pub fn strike_in_use(self, path: &Path) -> Result<()> {
+        if path.is_dir() {
+            return Ok(fs::remove_dir_all(path)?);
+        }
+        let bytes = fs::read(path)?;
+        // A harmed address must be unreadable, because a program would dial one that is merely different.
+        let address = str::from_utf8(&bytes).ok().and_then(|text| text.find("127.0.0.1"));
+        let at = address.unwrap_or_else(|| weak_spot(&bytes));
+        let bit = if address.is_some() { 0x80 } else { 1 };
+        let file = fs::File::options().write(true).open(path)?;
+        match self {
+            Self::FlippedBit => file.write_all_at(&[bytes[at] ^ bit], at as u64)?,
+            Self::ZeroedBlock => {
+                let start = at - at % BLOCK_BYTES;
+                file.write_all_at(&vec![0; BLOCK_BYTES.min(bytes.len() - start)], start as u64)?;
+            }
+            Self::Truncated => file.set_len(at as u64)?,
+            Self::Deleted => fs::remove_file(path)?,
+        }
+        Ok(())
+    }
+}
+
+/// Returns the offset at which damage hits something that matters.
+fn weak_spot(bytes: &[u8]) -> usize {
+    // Most of a segment is reserved and empty.
+    let blocks = bytes.chunks(BLOCK_BYTES).rposition(|block| *block != [0; BLOCK_BYTES]).unwrap_or(0) + 1;
+    let used = &bytes[..bytes.len().min(blocks * BLOCK_BYTES)];
+    let after = |words: &&str| {
+        Some(used.windows(words.len()).rposition(|found| found == words.as_bytes())? + words.len())
+    };
+    let middle = used.iter().rposition(|byte| *byte != 0).unwrap_or(0) / 2;
+    TARGETS.iter().find_map(after).unwrap_or(middle)
 }
 
 /// The files below a folder that are not empty, relative to it and in order.

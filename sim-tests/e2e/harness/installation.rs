@@ -8,6 +8,7 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 use loop_local::{LocalConfig, free_ports};
+use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use tempfile::TempDir;
 use tokio::{
@@ -151,6 +152,14 @@ impl Installation {
     /// Sends SIGKILL, and waits for its end.
     pub async fn kill(&mut self) -> Result<()> {
         Ok(self.child.take().context("it does not run")?.kill().await?)
+    }
+
+    /// Stops it in an orderly way, with SIGTERM, and fails unless it ends with success.
+    pub async fn stop(&mut self) -> Result<()> {
+        let pid = Pid::from_raw(self.pid().context("it does not run")?.try_into()?).context("no process")?;
+        kill_process(pid, Signal::TERM)?;
+        ensure!(self.ended().await?, "it has failed: {}", self.log());
+        Ok(())
     }
 
     /// Waits until it ends by itself, and returns whether that was a success.

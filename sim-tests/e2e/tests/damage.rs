@@ -3,6 +3,8 @@
 //! Each case ends healed, or with a true message and a command that works. `make test-long` takes a fixed part, and `make
 //! damage` all of them, or those whose name contains `CASE`.
 
+mod running;
+
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};

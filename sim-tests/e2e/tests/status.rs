@@ -143,9 +143,10 @@ async fn a_hub_repairs_its_snapshot_and_raises_no_alarm_for_a_short_stall() -> R
     let folder = hub.data_dir().join("snapshots");
     let aside = hub.data_dir().join("aside");
     fs::rename(&folder, &aside)?;
-    assert_exit(&hub, "check", 1, "its folder takes no new file").await?;
+    fs::write(&folder, "a file in the folder's place")?;
+    assert_exit(&hub, "check", 1, "could not start from it").await?;
     assert_exit(&hub, "status", 5, "Do not stop the hub").await?;
-    fs::rename(&aside, &folder)?;
+    fs::remove_file(&folder)?;
     hub.done("check").await?;
 
     signal(&hub, Signal::STOP)?;

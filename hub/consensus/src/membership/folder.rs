@@ -76,6 +76,17 @@ impl Folder {
         *self.identity.lock()
     }
 
+    /// Returns whether the file still says whose the folder is.
+    pub fn is_intact(&self) -> bool {
+        let identity = self.identity.lock();
+        read(&*self.log_dir).is_ok_and(|found| found == *identity)
+    }
+
+    /// Writes the file again.
+    pub fn rewrite(&self) -> io::Result<()> {
+        write(&*self.log_dir, *self.identity.lock())
+    }
+
     /// Writes down the group it belongs to from now on, if that is not there yet.
     pub fn note_group(&self, group: u64) -> io::Result<()> {
         let mut identity = self.identity.lock();

@@ -1,145 +1,117 @@
 //! Checks the hub's snapshot and log while it runs, and writes them again if they are damaged.
 //!
 //! A running hub has its state in memory, and does not read these files. Without a check, their damage would show only at the next start,
-//! when the state in memory is gone.
+//! when the state in memory is gone. The hub's program runs the duty, because it has more files to check.
 
-use std::time::Duration;
+use std::{io, sync::Arc, time::Duration};
 
-use futures::future::BoxFuture;
-use loop_proto::problems::{Action, Urgency};
+use loop_proto::problems::Action;
+use loop_raft_store::log_store::{LogStore, check::CopyReader};
 use tokio::time::sleep;
 
 use super::{HubRaftNode, Scrubber};
 use crate::{
-    duties::{self, Duty, Failure, RunsOn, Work},
+    duties::{Duty, RunsOn},
     log::AgreedLog,
 };
 
 /// `hubctl check` and an orderly stop also ask for a pass.
 pub const OWN_FILES: Duty = Duty {
     name: "hub-files",
-    about: "checks the hub's own snapshot and log",
+    about: "checks the files that the hub needs to start again",
     runs_on: RunsOn::EveryHub,
     every: Duration::from_secs(3600),
     patience: Duration::from_secs(3600),
     remedy: Action::CheckHubs,
 };
 
-/// Damage that could not be repaired is tried again this soon, because a crash meanwhile would cost the state.
-const RETRY_AFTER: Duration = Duration::from_secs(10);
-/// Raft writes a snapshot in the background. The files are read again after pauses that double, for about a minute in all.
+/// Raft writes a snapshot in the background. The file is read again after pauses that double, for about a minute in all.
 const READS_MAX: u32 = 9;
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
 
-/// A file, or a set of files, that the hub needs at its next start.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum File {
-    Snapshot,
-    Log,
+/// The snapshot and the log of a running hub.
+pub struct RaftFiles {
+    /// This has the files, and can replace them.
+    pub scrubber: Scrubber,
+    /// Raft writes the new snapshot.
+    pub raft: HubRaftNode,
+    /// This knows whether the disk has room.
+    pub log: AgreedLog,
+    /// This reads a log in sled. A hub that is not a program of its own has none.
+    pub copies: Option<Arc<dyn CopyReader>>,
 }
 
-impl File {
-    const fn name(self) -> &'static str {
-        match self {
-            Self::Snapshot => "snapshot",
-            Self::Log => "Raft log",
-        }
-    }
-}
-
-struct Check<'a> {
-    scrubber: &'a Scrubber,
-    raft: &'a HubRaftNode,
-    log: &'a AgreedLog,
-    has_failed: bool,
-}
-
-impl Scrubber {
-    /// Checks the files for as long as the hub runs.
-    #[doc(hidden)]
-    pub async fn check_files(self, raft: HubRaftNode, log: AgreedLog) {
-        let new_check = || Check { scrubber: &self, raft: &raft, log: &log, has_failed: false };
-        duties::run(&OWN_FILES, &log, &raft, &|| Box::new(new_check())).await;
-    }
-}
-
-impl Work for Check<'_> {
-    fn pass(&mut self) -> BoxFuture<'_, Result<(), Failure>> {
-        Box::pin(async {
-            let outcome = self.check_and_repair().await;
-            self.has_failed = outcome.is_err();
-            outcome
-        })
+impl RaftFiles {
+    /// Returns whether one of the files or folders has been deleted or moved. This is cheap, because it reads neither entries nor state.
+    pub async fn is_any_missing(&self) -> io::Result<bool> {
+        Ok(!self.log_store()?.is_in_place().await? || !self.scrubber.snapshot.is_in_place().await?)
     }
 
-    fn pause(&self) -> Option<Duration> {
-        // A tick of the wall clock would have all hubs read their disks at once.
-        Some(if self.has_failed { RETRY_AFTER } else { OWN_FILES.every })
-    }
-}
-
-impl Check<'_> {
-    async fn check_and_repair(&self) -> Result<(), Failure> {
-        for file in [File::Snapshot, File::Log] {
-            if self.is_intact(file).await {
-                continue;
-            }
-            let name = file.name();
-            let unrepaired = |why: &str| {
-                let sentence = format!(
-                    "the hub's {name} is damaged or cannot be read, so the hub could not start from it: {why}. Do not stop the hub: run \
-                     `hubctl backup DIR`, and check its disk"
-                );
-                Failure::alarm(Urgency::Urgent, sentence)
-            };
-            // The repair can take long, or wait for a leader.
-            self.log.duties().report(&OWN_FILES, Err(unrepaired("it is being written again")));
-            self.repair(file).await.map_err(|why| unrepaired(&why))?;
-
-            tracing::error!(
-                file = name,
-                "a file of this hub was damaged, and has been written again from memory: check the disk"
-            );
-            self.log
-                .duties()
-                .note_finding(&OWN_FILES, format!("the {name} was damaged, and has been written again"));
-        }
-        Ok(())
+    /// Makes the log's folder again, with its lock and its mark, if one of them is damaged. Returns whether that was so.
+    pub async fn mend_log_folder(&self) -> io::Result<bool> {
+        self.log_store()?.mend_folder().await
     }
 
-    async fn repair(&self, file: File) -> Result<(), String> {
-        // Raft stops the hub if it cannot write, and then the state in memory would be lost too.
-        if !self.log.has_disk_space() {
-            return Err("its disk has no room for a new one".to_owned());
-        }
-        self.scrubber
-            .snapshot
-            .try_writing()
-            .await
-            .map_err(|error| format!("its folder takes no new file ({error})"))?;
+    /// Does the same for the snapshot's folder.
+    pub async fn mend_snapshot_folder(&self) -> io::Result<bool> {
+        self.scrubber.snapshot.mend_folder().await
+    }
 
-        if file == File::Log {
-            self.scrubber.renew_files(self.raft, self.log).await?;
-        }
+    /// Returns whether a start would accept the snapshot.
+    pub async fn is_snapshot_intact(&self) -> bool {
+        // The error is dropped, because it advises replacing the hub, which is not needed while it runs.
+        self.scrubber.snapshot.verify().await.is_ok()
+    }
+
+    /// Returns whether a start would find in the log all that was acknowledged. An error means that this is not known.
+    pub async fn is_log_intact(&self) -> io::Result<bool> {
+        self.log_store()?.is_intact(self.copies.as_ref()).await
+    }
+
+    /// Writes a new snapshot. This needs no leader.
+    pub async fn rewrite_snapshot(&self) -> io::Result<()> {
+        self.try_writing().await?;
         for read in 0..READS_MAX {
-            if file == File::Snapshot {
-                // This needs no leader. Raft ignores the request while it builds an earlier snapshot, so it is repeated.
-                self.scrubber.ask_for_snapshot(self.raft).await.ok_or("Raft has stopped")?;
-            }
+            // Raft ignores the request while it builds an earlier snapshot, so it is repeated.
+            self.scrubber.ask_for_snapshot(&self.raft).await.ok_or_else(stopped)?;
             sleep(FIRST_PAUSE * (1 << read)).await;
-            if self.is_intact(file).await {
+            if self.is_snapshot_intact().await {
                 return Ok(());
             }
         }
-        Err("the new one is not intact either".to_owned())
+        Err(not_intact())
     }
 
-    /// The errors are dropped, because they advise replacing the hub, which is not needed while it runs.
-    async fn is_intact(&self, file: File) -> bool {
-        match (file, self.scrubber.log_store.upgrade()) {
-            (File::Snapshot, _) => self.scrubber.snapshot.verify().await.is_ok(),
-            (File::Log, Some(log_store)) => log_store.verify().await.is_ok(),
-            (File::Log, None) => true,
-        }
+    /// Replaces the log's entries by a new snapshot, and begins new files. The old ones stay until the new ones have everything,
+    /// including the vote, so a crash meanwhile loses nothing that the damage has left. The snapshot must be intact.
+    pub async fn rewrite_log(&self) -> io::Result<()> {
+        self.try_writing().await?;
+        self.log_store()?.try_writing().await.map_err(takes_no_file)?;
+        self.scrubber.renew_files(&self.raft, &self.log).await.map_err(io::Error::other)?;
+        if self.is_log_intact().await? { Ok(()) } else { Err(not_intact()) }
     }
+
+    /// Raft stops the hub if it cannot write, and then the state in memory would be lost too.
+    async fn try_writing(&self) -> io::Result<()> {
+        if !self.log.has_disk_space() {
+            return Err(io::Error::other("its disk has no room for a new one"));
+        }
+        self.scrubber.snapshot.try_writing().await.map_err(takes_no_file)
+    }
+
+    fn log_store(&self) -> io::Result<LogStore> {
+        self.scrubber.log_store.upgrade().ok_or_else(stopped)
+    }
+}
+
+fn stopped() -> io::Error {
+    io::Error::other("Raft has stopped")
+}
+
+fn not_intact() -> io::Error {
+    io::Error::other("the new one is not intact either")
+}
+
+fn takes_no_file(error: io::Error) -> io::Error {
+    io::Error::other(format!("its folder takes no new file ({error})"))
 }

@@ -9,7 +9,7 @@ mod index;
 mod record;
 mod recover;
 
-use std::{ops::Range, path::Path, sync::Arc};
+use std::{io::ErrorKind, ops::Range, path::Path, sync::Arc};
 
 use bytes::Bytes;
 use loop_proto::breakage::{self, Breakage};
@@ -18,9 +18,10 @@ use parking_lot::RwLock;
 use self::{
     index::{Index, Place, segment_name, segment_number},
     record::{HEADER, Kind},
+    recover::Purpose,
 };
 use super::{
-    disk::{Dir, File, read_exact_at},
+    disk::{Dir, File, is_named, read_exact_at},
     engine::{EngineReader, LogEngine, Meta, Record, Recovered, encode_meta},
     error::{Corruption, LogError},
 };
@@ -41,6 +42,11 @@ pub(super) fn entry_payload(bytes: &[u8]) -> Option<&[u8]> {
     let header = bytes.first_chunk().filter(|header| header[8] == record::Kind::Entry as u8)?;
     let whole = bytes.get(..record::HEADER + record::payload_len(header) as usize)?;
     record::parse(whole).map(|(_, _, payload)| payload)
+}
+
+/// Reads an open log as a start would, and changes nothing.
+pub(super) fn check(dir: &dyn Dir) -> Result<Recovered, LogError> {
+    Ok(recover::replay(dir, Purpose::Check)?.recovered())
 }
 
 /// The file being written.
@@ -76,11 +82,12 @@ impl SegmentEngine {
     /// Opens the log in `dir`, which may be empty, and checks every record.
     pub fn open(dir: Arc<dyn Dir>, segment_bytes: u64) -> Result<(Self, Recovered), LogError> {
         let segment_bytes = segment_bytes.clamp(SEGMENT_BYTES_MIN, SEGMENT_BYTES_MAX);
-        let recover::Replay { mut index, meta, last } = recover::replay(&*dir)?;
+        let replay = recover::replay(&*dir, Purpose::Start)?;
+        let recovered = replay.recovered();
+        let recover::Replay { mut index, meta, last } = replay;
         let (number, previous) = last.map_or((1, 0), |(number, len)| (number + 1, len));
         let current = begin_segment(&*dir, segment_bytes, number, previous, index.next(), &meta)?;
         index.files.insert(number, current.file.clone());
-        let recovered = Recovered { meta: meta.clone(), first: index.first, next: index.next() };
         let index = Arc::new(RwLock::new(index));
         let mut engine = Self { dir, segment_bytes, current, meta, index };
         engine.release()?;
@@ -202,7 +209,11 @@ impl LogEngine for SegmentEngine {
             index.files.range(..oldest).map(|(number, _)| *number).collect()
         };
         for number in &gone {
-            self.dir.remove(&segment_name(*number)).map_err(self.io("remove a segment"))?;
+            match self.dir.remove(&segment_name(*number)) {
+                // The log may be written again for the very reason that this file was deleted.
+                Err(error) if error.kind() == ErrorKind::NotFound => {}
+                removed => removed.map_err(self.io("remove a segment"))?,
+            }
             self.index.write().files.remove(number);
         }
         if gone.is_empty() { Ok(()) } else { self.dir.sync().map_err(self.io("sync the directory")) }
@@ -210,6 +221,16 @@ impl LogEngine for SegmentEngine {
 
     fn rotate(&mut self, _next: u64) -> Result<(), LogError> {
         self.roll()
+    }
+
+    fn is_in_place(&self) -> bool {
+        let files = self.index.read().files.clone();
+        files.iter().all(|(number, file)| is_named(&*self.dir, &segment_name(*number), &**file))
+    }
+
+    fn stamp(&mut self) -> Result<u64, LogError> {
+        self.flush()?;
+        Ok(recover::stamp_of(self.current.number, self.current.written))
     }
 
     fn reader(&self) -> Arc<dyn EngineReader> {

@@ -10,7 +10,7 @@ use memchr::memmem;
 use super::{
     super::{
         disk::{self, Dir, File, read_exact_at},
-        engine::{Meta, decode_meta},
+        engine::{Meta, Recovered, decode_meta},
         error::{Corruption, LogError},
     },
     index::{Index, Place, copy_name, segment_name, segment_number},
@@ -25,8 +25,22 @@ pub(super) struct Replay {
     pub last: Option<(u32, u64)>,
 }
 
+/// Why the files are read.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Purpose {
+    /// The log is about to be written to, so an unfinished write is cut off.
+    Start,
+    /// The log is open, and its files must not be changed.
+    Check,
+}
+
+/// Returns the stamp of a log whose last file has this number and length.
+pub(super) fn stamp_of(number: u32, len: u64) -> u64 {
+    (u64::from(number) << 32) + len
+}
+
 /// Reads all files of `dir`.
-pub(super) fn replay(dir: &dyn Dir) -> Result<Replay, LogError> {
+pub(super) fn replay(dir: &dyn Dir, purpose: Purpose) -> Result<Replay, LogError> {
     let io = |what| LogError::io(dir.path(), what);
     let mut numbers: Vec<u32> = dir
         .list()
@@ -39,16 +53,22 @@ pub(super) fn replay(dir: &dyn Dir) -> Result<Replay, LogError> {
     for (i, &number) in numbers.iter().enumerate() {
         let file = dir.open(&segment_name(number)).map_err(io("open a segment"))?;
         let len = file.size().map_err(io("measure a segment"))?;
+        if purpose == Purpose::Check {
+            file.drop_cache();
+        }
         let mut one = Segment { dir, number, file: &*file, len, is_last: i + 1 == numbers.len() };
         let (end, is_last) = (one.replay(&mut replay)?, one.is_last);
         if end == 0 {
             // Begun, but not to the end of its head: nothing was ever acknowledged from it.
-            dir.remove(&segment_name(number)).map_err(io("remove a segment"))?;
-            dir.sync().map_err(io("sync the directory"))?;
+            if purpose == Purpose::Start {
+                dir.remove(&segment_name(number)).map_err(io("remove a segment"))?;
+                dir.sync().map_err(io("sync the directory"))?;
+            }
             continue;
         }
         // A file that is not the last was synced when it was finished.
-        let file = if is_last { write_anew(dir, number, &*file, end)? } else { file };
+        let file =
+            if is_last && purpose == Purpose::Start { write_anew(dir, number, &*file, end)? } else { file };
         replay.index.files.insert(number, file);
         replay.last = Some((number, end));
     }
@@ -75,6 +95,12 @@ fn write_anew(dir: &dyn Dir, number: u32, file: &dyn File, end: u64) -> Result<A
 }
 
 impl Replay {
+    /// Sums up what was found.
+    pub fn recovered(&self) -> Recovered {
+        let stamp = self.last.map_or(0, |(number, len)| stamp_of(number, len));
+        Recovered { meta: self.meta.clone(), first: self.index.first, next: self.index.next(), stamp }
+    }
+
     /// The oldest entry must follow what was purged.
     fn check_ends(&mut self, dir: &dyn Dir) -> Result<(), LogError> {
         let first_kept = self.meta.first_kept();

@@ -30,7 +30,7 @@ use self::{
     guard::guarded,
 };
 use super::{
-    disk::{make_dirs, sync_dir},
+    disk::{drop_cache, is_at, make_dirs, sync_dir},
     engine::{EngineReader, LogEngine, Meta, Record, Recovered, decode_meta, encode_meta},
     error::{Corruption, LogError},
 };
@@ -44,6 +44,8 @@ const META_TREE: &str = "meta";
 const META_KEY: &str = "meta";
 /// There while entries from the stored index on are being removed.
 const TRUNCATE_KEY: &str = "truncate";
+/// This key counts the calls of [`LogEngine::stamp`].
+const STAMP_KEY: &str = "stamp";
 
 /// Whether a log of this engine is in `dir`.
 pub(super) fn exists(dir: &Path) -> bool {
@@ -64,6 +66,9 @@ pub(super) struct SledEngine {
     /// sled's file, opened by us to sync it.
     file: fs::File,
     meta_tree: Tree,
+    /// The next generation gets this copy, because the stored one may be damaged.
+    meta: Meta,
+    stamp: u64,
     trees: Trees,
     first_kept: u64,
     /// Where the next entry goes.
@@ -150,6 +155,8 @@ impl SledEngine {
             db,
             file,
             meta_tree,
+            meta: Meta::default(),
+            stamp: 0,
             trees,
             first_kept: 0,
             next: 0,
@@ -187,7 +194,11 @@ impl SledEngine {
             true
         })?;
         self.next = next;
-        Ok(Recovered { meta, first, next })
+        self.meta = meta.clone();
+
+        let stamp = self.meta_tree.get(STAMP_KEY).map_err(|error| self.sled(error))?;
+        self.stamp = stamp.and_then(|bytes| bytes.as_ref().try_into().ok()).map_or(0, u64::from_be_bytes);
+        Ok(Recovered { meta, first, next, stamp: self.stamp })
     }
 
     fn damaged_meta(&self) -> LogError {
@@ -306,6 +317,7 @@ impl SledEngine {
     fn do_save_meta(&mut self, meta: &Meta) -> Result<(), LogError> {
         self.dirty = true;
         self.first_kept = meta.first_kept();
+        self.meta = meta.clone();
         self.meta_tree.insert(META_KEY, write_meta(meta)).map_err(|error| self.sled(error))?;
         Ok(())
     }
@@ -317,6 +329,16 @@ impl SledEngine {
             self.dirty = false;
         }
         Ok(())
+    }
+
+    fn do_stamp(&mut self) -> Result<u64, LogError> {
+        self.dirty = true;
+        self.stamp += 1;
+        self.meta_tree.insert(STAMP_KEY, &self.stamp.to_be_bytes()).map_err(|error| self.sled(error))?;
+        self.do_sync()?;
+        // A copy of the file follows, which must show what is on the disk.
+        drop_cache(&self.file);
+        Ok(self.stamp)
     }
 
     fn do_release(&mut self) -> Result<(), LogError> {
@@ -373,6 +395,14 @@ impl LogEngine for SledEngine {
 
     fn compact(&mut self, may_begin: bool) -> Result<bool, LogError> {
         guarded(&self.dir.clone(), || self.do_compact(may_begin))
+    }
+
+    fn is_in_place(&self) -> bool {
+        is_at(&generations::folder(&self.dir, self.generation).join("db"), &self.file)
+    }
+
+    fn stamp(&mut self) -> Result<u64, LogError> {
+        guarded(&self.dir.clone(), || self.do_stamp())
     }
 
     fn reader(&self) -> Arc<dyn EngineReader> {

@@ -5,7 +5,7 @@
 
 use std::io;
 
-use super::{Backlog, META_KEY, SledEngine, Successor, generations, open_db, read_meta};
+use super::{Backlog, SledEngine, Successor, generations, open_db};
 use crate::log_store::{engine::EngineReader, error::LogError};
 
 /// A smaller file is not worth a compaction.
@@ -88,9 +88,7 @@ impl SledEngine {
         let mut next = successor.engine;
         next.may_compact = self.may_compact;
         (next.first_stored, next.next) = (successor.first, self.next);
-        if let Some(meta) = self.meta_tree.get(META_KEY).map_err(|error| self.sled(error))? {
-            next.do_save_meta(&read_meta(&meta).ok_or_else(|| self.damaged_meta())?)?;
-        }
+        next.do_save_meta(&self.meta)?;
         next.do_sync()?;
         generations::commit(&self.dir, next.generation)
             .map_err(LogError::io(&self.dir, "switch to the new database"))?;
