@@ -4,7 +4,7 @@
 
 mod anchor;
 mod anchor_repair;
-mod backup_download;
+mod backups;
 mod beside;
 mod device_papers;
 mod following;
@@ -378,7 +378,7 @@ impl Parts {
         gateway: Arc<HubGateway>,
         prometheus: PrometheusHandle,
     ) -> Serving {
-        let backups = backup_download::maker(self, acceptor.local_addr().unwrap_or(self.config.ops_listen));
+        let backups = backups::start(self, acceptor.local_addr().unwrap_or(self.config.ops_listen));
         let mut port = self.port(acceptor, self.config.connections.operators);
         port.config.lasting_max = lasting_max(port.config.connections_max);
         port.config.trusted_proxies = self.config.trusted_proxies.clone();

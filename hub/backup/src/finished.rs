@@ -7,7 +7,11 @@ use std::{
 
 use loop_admin::{Admin, AdminError};
 
-use crate::{folder::verify_only, progress::log_progress, restore::Restore};
+use crate::{
+    folder::{source::Source, verify_only},
+    progress::log_progress,
+    restore::Restore,
+};
 
 /// The hub is on this machine, whose disk may be failing and slow.
 const ANSWER_WITHIN: Duration = Duration::from_secs(60);
@@ -26,6 +30,7 @@ pub struct Backup {
     pub last_record: u64,
     /// Its forums.
     pub forums: Vec<ForumFile>,
+    source: Source,
 }
 
 /// The copy of one forum.
@@ -39,13 +44,14 @@ pub struct ForumFile {
 }
 
 impl Backup {
-    /// Reads the list of contents.
-    pub fn open(dir: &Path) -> Result<Self, AdminError> {
-        let (contents, _) = verify_only(dir, log_progress, |_| false)?;
+    /// Reads the list of contents of a folder, or of a tar file from the dashboard.
+    pub fn open(named: &Path) -> Result<Self, AdminError> {
+        let source = Source::open(named)?;
+        let dir = source.dir.clone();
+        let (contents, _) = verify_only(&dir, log_progress, |_| false)?;
         let forums_record = contents.forums.iter().map(|kept| kept.record).max().unwrap_or(0);
         let forums = contents.forums.into_iter();
         Ok(Self {
-            dir: dir.to_owned(),
             group: contents.group,
             begun_at_ms: contents.begun_at_ms,
             forums_record,
@@ -53,6 +59,8 @@ impl Backup {
             forums: forums
                 .map(|kept| ForumFile { path: dir.join(kept.file), sha256: kept.sha256, record: kept.record })
                 .collect(),
+            dir,
+            source,
         })
     }
 
@@ -64,7 +72,7 @@ impl Backup {
         now_ms: u64,
     ) -> Result<Option<String>, AdminError> {
         let admin = Admin::new(&[hub], ANSWER_WITHIN)?.with_token(token.into())?;
-        let restore = Restore { dir: &self.dir, drill: false, now_ms, progress: log_progress };
-        Ok(restore.run(&admin).await?.problem())
+        let restore = Restore { dir: &self.source.named, drill: false, now_ms, progress: log_progress };
+        Ok(restore.run_from(&self.source, &admin).await?.problem())
     }
 }

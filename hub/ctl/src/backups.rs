@@ -43,7 +43,7 @@ pub struct ForumFile {
 impl Backup {
     /// Reads the list of contents.
     pub fn open(dir: &Path) -> Result<Self, AdminError> {
-        let loop_backup::Backup { dir, group, begun_at_ms, forums_record, last_record, forums } =
+        let loop_backup::Backup { dir, group, begun_at_ms, forums_record, last_record, forums, .. } =
             loop_backup::Backup::open(dir)?;
         let convert = |loop_backup::ForumFile { path, sha256, record }| ForumFile { path, sha256, record };
         let forums = forums.into_iter().map(convert).collect();

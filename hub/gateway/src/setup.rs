@@ -48,8 +48,37 @@ pub struct BackupFile {
     pub is_verified: bool,
 }
 
-/// Makes a backup for a browser.
-pub type MakeBackup = dyn Fn() -> Reply<'static, BackupFile> + Send + Sync;
+/// The daily backups of one hub.
+pub struct DailyBackups {
+    pub folder: String,
+    /// The hub keeps so many. With 0, it makes none.
+    pub keep: usize,
+    /// The newest comes first.
+    pub backups: Vec<DailyBackup>,
+}
+
+pub struct DailyBackup {
+    /// This is the name of its folder.
+    pub name: String,
+    pub at_ms: u64,
+    pub messages: u64,
+    pub bytes: u64,
+    pub is_complete: bool,
+    pub is_verified: bool,
+    /// It is another server's.
+    pub is_foreign: bool,
+}
+
+/// The backups that a hub makes of its own server.
+pub trait Backups: Send + Sync {
+    /// Makes a backup for a browser.
+    fn download(&self) -> Reply<'_, BackupFile>;
+
+    fn daily(&self) -> Reply<'_, DailyBackups>;
+
+    /// Makes a daily backup ahead of its time.
+    fn back_up_now(&self) -> Reply<'_, ()>;
+}
 
 pub trait Setup: Send + Sync {
     /// Spends the code of a login link.

@@ -269,6 +269,12 @@ pub struct Options {
     /// ones. 0: write until the disk is full [default: 512]
     #[arg(long, env = "LOOP_HUB_MIN_FREE_MIB", help_heading = RAFT)]
     pub min_free_mib: Option<u64>,
+    /// Folder for this hub's daily backups, best on another disk [default: `backups` in --data-dir]
+    #[arg(long, env = "LOOP_HUB_BACKUP_DIR", value_name = "DIR", help_heading = RAFT)]
+    pub backup_dir: Option<PathBuf>,
+    /// Number of daily backups to keep. 0: make none [default: 7; an observer makes none]
+    #[arg(long, env = "LOOP_HUB_BACKUP_KEEP", value_name = "NUMBER", help_heading = RAFT)]
+    pub backup_keep: Option<usize>,
     /// Database into which this hub writes its tasks, forums and peers, for queries in SQL:
     /// mysql://user:password@127.0.0.1:3306/loop_h{id}, MariaDB or MySQL. {id} becomes --node-id, because
     /// each hub needs its own database. Better set in the environment or the file, because `ps` shows command
@@ -441,7 +447,7 @@ impl Options {
             connections_max realtime realtime_ports mesh_peer mesh_listen storm assist assist_ice_servers
             assist_addresses geo_database assist_fugitive devices devices_fail_ratio devices_ping_s
             otlp_endpoint otlp_one_in insecure_plaintext log log_json public_metrics standalone domain
-            join_code anchor anchor_disk_mib await_restore webhook_networks
+            join_code anchor anchor_disk_mib await_restore webhook_networks backup_dir backup_keep
         )
     }
 

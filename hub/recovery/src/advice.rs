@@ -7,8 +7,8 @@ use loop_proto::hub_folder::JOIN_STRING;
 use loop_raft_store::log_store::REPLACE;
 
 /// What the operator of a standalone server does about damage.
-pub const RECOVER: &str = "stop the hub, and run its usual command line with `recover --backup DIR` at the end, as in `loop-hub \
-    --standalone recover --backup DIR`. Leave out --backup if there is none";
+pub const RECOVER: &str = "stop the hub, and run its usual command line with `recover` at the end, as in `loop-hub --standalone \
+    recover`. That uses the hub's newest daily backup, and `recover --backup DIR` uses another";
 
 /// Follows [`RECOVER`] if the replicated state may be damaged, because an archive is newer than any backup.
 pub const PREFER_ARCHIVE: &str = "If the Raft log or a snapshot is affected, and peers keep the archive, that loses less: move the \

@@ -1,5 +1,7 @@
 //! The part of a hub's configuration that a recovery uses.
 
+use std::path::PathBuf;
+
 use loop_hub_consensus::config::ConsensusConfig;
 
 /// Describes the hub that is recovered.
@@ -9,4 +11,6 @@ pub struct RecoveryConfig {
     pub has_anchor: bool,
     /// The anchor's limit of disk space, if it has one.
     pub anchor_disk_bytes: Option<u64>,
+    /// The hub's daily backups are in this folder.
+    pub backup_dir: PathBuf,
 }

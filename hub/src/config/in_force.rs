@@ -55,6 +55,8 @@ impl HubConfig {
             window_mib: Some(self.window_bytes_max as u64 / MIB),
             threads: self.threads,
             min_free_mib: Some(self.min_free_bytes / MIB),
+            backup_dir: Some(self.backups.dir.clone()),
+            backup_keep: Some(self.backups.keep),
             projection_url: self.projection.as_ref().map(|projection| projection.url_masked.clone()),
             projection_engine: self.projection.as_ref().map(|projection| projection.engine),
             projection_records: self.projection.as_ref().map(|projection| projection.records),

@@ -4,6 +4,7 @@
 
 mod admin_token;
 mod assist;
+mod backups;
 mod connections;
 mod devices;
 mod https;
@@ -30,6 +31,7 @@ use loop_proto::{ids::HubId, limits::PEER_HEARTBEAT_MS, v1};
 use loop_raft_store::machine::{Bounds, level};
 
 pub use assist::AssistConfig;
+pub use backups::BackupsConfig;
 pub use connections::Connections;
 pub use devices::DevicesConfig;
 pub use error::ConfigError;
@@ -155,6 +157,8 @@ pub struct HubConfig {
     pub threads: Option<usize>,
     /// Disk space to keep free, bytes; 0: none.
     pub min_free_bytes: u64,
+    /// Where the daily backups are, and how many.
+    pub backups: BackupsConfig,
     /// Where rows are written for questions in SQL; `None`: nowhere.
     pub projection: Option<ProjectionConfig>,
     /// Raft entries between snapshots, at least.
@@ -344,6 +348,7 @@ impl HubConfig {
             devices: DevicesConfig::read(&options)?,
             traces: TracesConfig::read(options.otlp_endpoint.as_deref(), options.otlp_one_in, insecure)?,
             https: HttpsConfig::read(&options, &cluster[&hub_id.get()].http, &data_dir(&options))?,
+            backups: BackupsConfig::read(&options, &data_dir(&options)),
             election: election(&options),
             data_dir: data_dir(&options),
             http_listen: http,

@@ -63,6 +63,7 @@ impl HubConfig {
             hub: self.consensus(),
             has_anchor: self.anchor.is_some(),
             anchor_disk_bytes: self.anchor.and_then(|anchor| anchor.disk_bytes),
+            backup_dir: self.backups.dir.clone(),
         }
     }
 

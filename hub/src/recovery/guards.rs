@@ -8,9 +8,10 @@ use std::{
 };
 
 use anyhow::{Context, Result, bail, ensure};
+use loop_backup::DailyFolder;
 use loop_hub_recovery::advice::{PREFER_ARCHIVE, RECOVER, is_alone};
 use loop_net::paths;
-use loop_proto::hub_folder::{LOG_FOLDER, SNAPSHOT_FOLDER};
+use loop_proto::hub_folder::{FORMAT_FILE, LOG_FOLDER, SNAPSHOT_FOLDER};
 use loop_raft_store::log_store::disk::{LOCK, RealDir};
 
 use crate::config::HubConfig;
@@ -55,6 +56,26 @@ pub fn check_has_log(config: &HubConfig) -> Result<()> {
         "the Raft log in {} is missing. If it was moved, or its disk is not mounted, bring it back. Otherwise {RECOVER}. \
          {PREFER_ARCHIVE}",
         log.display()
+    );
+    if is_empty {
+        check_has_no_backup(config)?;
+    }
+    Ok(())
+}
+
+/// Fails if a hub that is alone has lost its log and snapshot, and has a daily backup. It would begin as a new server.
+fn check_has_no_backup(config: &HubConfig) -> Result<()> {
+    let has_run = config.data_dir.join(FORMAT_FILE).exists();
+    if !has_run || config.await_restore || !is_alone(&config.consensus()) {
+        return Ok(());
+    }
+    let dir = &config.backups.dir;
+    ensure!(
+        DailyFolder::new(dir.clone()).list().is_empty(),
+        "the Raft log and the snapshot in {} are missing, but {} has daily backups. To get the server back, {RECOVER}. \
+         {PREFER_ARCHIVE}. To begin a new, empty server, move the backups away",
+        config.data_dir.display(),
+        dir.display()
     );
     Ok(())
 }

@@ -19,7 +19,7 @@ pub struct Request {
     #[arg(long, value_name = "NAME", requires = "key_file")]
     #[doc(hidden)]
     pub history: Option<String>,
-    /// The newest backup. It supplies what cannot be read
+    /// The backup that supplies what cannot be read: a folder, or the tar file from the dashboard [default: the hub's newest intact daily backup]
     #[arg(long, value_name = "DIR")]
     pub backup: Option<PathBuf>,
     /// The data folder of a stopped peer of this group, as another source of messages and images; may be repeated. With --key-file, only these folders are read

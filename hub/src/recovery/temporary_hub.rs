@@ -62,6 +62,7 @@ async fn new_server(
         // Nobody reads messages here, and the reader of the backup needs that share of the budget.
         window_mib: Some(0),
         min_free_mib: Some(0),
+        backup_keep: Some(0),
         ..Options::default()
     })?;
 

@@ -75,7 +75,7 @@ function describeScrub(progress) {
   }
   const outcome = progress.stores?.length
     ? `What was deleted may remain where no scrub reaches: ${progress.stores.join('; ')}.`
-    : 'Every hub and every connected peer that can has erased what was deleted.';
+    : 'Every hub and every connected peer that can has erased what was deleted. Backups keep what they have.';
   const state = late.length ? `Waiting for ${late.join(', ')}.` : outcome;
   return { isOver: !late.length, sentence: [state, ...notes].join(' ') };
 }
@@ -101,7 +101,7 @@ byId('erasure').addEventListener('submit', (event) => {
 confirmation.addEventListener('click', () => attempt(async (show) => {
   what.focus();
   const { erased, pending } = await erase(false);
-  show(`${pending ? 'Erasing' : 'Erased'} ${describe(erased)}. The bytes leave all files with the next scrub.${erased.images ? CACHED : ''}`);
+  show(`${pending ? 'Erasing' : 'Erased'} ${describe(erased)}. The bytes leave all files with the next scrub. Backups keep them until they are deleted.${erased.images ? CACHED : ''}`);
   await showLog();
 }));
 byId('scrub').addEventListener('click', () => attempt(async (show) => {

@@ -107,6 +107,9 @@ async function downloadsABackupThatRestores(page, server) {
   await open(page, 'Backup');
   const [download] = await Promise.all([page.waitForEvent('download'), press(page, 'Download a backup')]);
   await sees(page, '#backup-age', 'The last verified backup is');
+  await press(page, 'Back up now');
+  await sees(page, '#daily-backups', 'Verified');
+  await sees(page, '#daily-about', 'do not survive the loss of this machine');
   const restored = await server.restoreElsewhere(await download.path());
   assert.match(await (await fetch(`${restored}/api/v1/messages?forum=allotments`)).text(), /The first message creates a forum/);
 }

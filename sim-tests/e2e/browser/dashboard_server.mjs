@@ -173,8 +173,7 @@ export class Server {
     for await (const line of createInterface({ input: hub.stdout })) {
       if (line === 'Ready.') break;
     }
-    execFileSync('tar', ['--extract', '--file', file], { cwd: this.folder });
-    await this.#run('hubctl', ['--data-dir', 'second', 'restore', 'loop-backup']);
+    await this.#run('hubctl', ['--data-dir', 'second', 'restore', file]);
     return `http://${http}`;
   }
 

@@ -28,6 +28,8 @@ pub const PATIENCE: Duration = Duration::from_secs(120);
 /// Tests send faster than people, and last seconds.
 const HURRIED: &str = "--session-messages-per-min 0 --address-messages-per-min 0 --forum-messages-per-min 0 \
     --session-reads-per-min 0 --address-reads-per-min 0 --forum-reads-per-min 0 --peer-probation-s 1 --copy-grace-s 0";
+/// Tests search data folders for erased text, which a backup would keep if the test is slow or sets the clock forward.
+pub const NO_BACKUPS: &str = "--backup-keep 0";
 
 /// A hub or a peer. Its process and its folder go when it is dropped.
 pub struct Installation {
@@ -51,7 +53,11 @@ impl Installation {
         let listen = ["http", "grpc", "ops"].iter().zip(&ports);
         let listen: String =
             listen.map(|(name, port)| format!("--{name}-listen 127.0.0.1:{port} ")).collect();
-        Self::new("loop-hub", listen + HURRIED, format!("http://127.0.0.1:{}", ports[0]))
+        Self::new(
+            "loop-hub",
+            format!("{listen}{HURRIED} {NO_BACKUPS}"),
+            format!("http://127.0.0.1:{}", ports[0]),
+        )
     }
 
     /// A peer, not started yet.

@@ -166,7 +166,7 @@ async fn messages_are_archived_beside_a_large_file_and_set_up_reports_its_loss()
     let said = set_up(&hub, folder.path(), &arguments).await?;
     assert!(said.code == Some(3) && said.out.contains("LOST     1 file of"), "{said:?}");
     assert!(
-        said.out.contains("enable --now") && !folder.path().join("loop-hub.toml.key").exists(),
+        said.out.contains("backups    daily") && !folder.path().join("loop-hub.toml.key").exists(),
         "{said:?}"
     );
     hub.start("")?;

@@ -213,6 +213,33 @@ async fn neither_an_older_backup_nor_a_new_upload_brings_it_back() -> Result<()>
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_restore_gives_no_peer_the_image_of_an_expired_message() -> Result<()> {
+    let (hub, folder) = (Installation::standalone().await?, tempfile::tempdir()?);
+    let owner = Person::with_account(&hub.url, "Ann", 1).await?;
+    let forum = format!("{}/chat", owner.create_site(json!({})).await?);
+    owner.write(&forum, "hello").await?;
+    let address = upload(&hub.url, &owner.session, &photo(200, 200)?).await.map_err(anyhow::Error::msg)?;
+    owner.write(&forum, &address).await?;
+    let image = fetch(&hub.url, address.strip_prefix(&hub.url).context("another hub")?).await?;
+    let backup = folder.path().join("backup").display().to_string();
+    hub.done(&format!("backup {backup}")).await?;
+    assert_eq!(files_with(&hub.data_dir(), &image).len(), 1);
+
+    let decays_at_s = UNIX_EPOCH.elapsed()?.as_secs() + 1;
+    owner.act("", &forum, json!({"set_retention": {"decays_at_s": decays_at_s}})).await?;
+    eventually("decayed", PATIENCE, || async {
+        ensure!(owner.read(&forum).await?.is_empty());
+        Ok(())
+    })
+    .await;
+    hub.done("erase wait").await?;
+    hub.done(&format!("forum close --name {forum} --yes")).await?;
+    hub.done(&format!("restore {backup}")).await?;
+    assert_eq!(files_with(&hub.data_dir(), &image), Vec::<PathBuf>::new());
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn people_get_their_own_data_and_may_leave_their_messages() -> Result<()> {
     let hub = Installation::standalone().await?;
     let user = Stored::at(&hub.url).await?.user;

@@ -143,16 +143,17 @@ async fn a_new_server_honours_links_and_follows_a_later_backup_or_refuses_it() -
     let (mail, welcome) =
         (sink.mail_with(ADDRESS, "an answer").await, sink.mail_with(&owner.email(), "link.php").await);
     owner.act(&desk, "", json!({"resolve_conversation": {"id": talk["id"], "done": true}})).await?;
-    let monday = back_up(&old, folder.path(), "monday").await?;
+    // Each is in a folder of its own, because the revocations of a newer backup beside it would apply at once.
+    let monday = back_up(&old, folder.path(), "monday/backup").await?;
     ann.write(&chat, "tuesday").await?;
     ann.act(&desk, "", json!({"leave_address": {"email": ""}})).await?;
-    let tuesday = back_up(&old, folder.path(), "tuesday").await?;
+    let tuesday = back_up(&old, folder.path(), "tuesday/backup").await?;
     ann.call(&format!("PUT messages/{question}/reactions/👍?forum={chat}"), "").await?;
-    let night = back_up(&old, folder.path(), "night").await?;
+    let night = back_up(&old, folder.path(), "night/backup").await?;
     let user = owner.act(&desk, "", json!({"show": {}})).await?["sites"][0]["bots"][0]["user_id"].take();
     owner.act(&desk, "", json!({"revoke_bot": {"user_id": user}})).await?;
     ann.write(&chat, "wednesday").await?;
-    let wednesday = back_up(&old, folder.path(), "wednesday").await?;
+    let wednesday = back_up(&old, folder.path(), "wednesday/backup").await?;
 
     let new = sink.hub().await?;
     let (owner, phone) = (owner.at(&new.url), Person::new(&new.url, "Ann", 3)?);

@@ -221,7 +221,8 @@ async fn what_was_erased_between_two_backups_stays_out_in_either_order() -> Resu
     ann.post(FORUM, "kept").await?;
     let regretted = ann.post(FORUM, "regretted").await?;
     ben.post(FORUM, "by ben").await?;
-    let monday = back_up(&old, folder.path(), "monday").await?;
+    // No newer backup lies beside it, so only the order of the restores tells what was erased.
+    let monday = back_up(&old, folder.path(), "apart/monday").await?;
     ann.call(&format!("DELETE messages/{alone}?forum={ASIDE}"), "").await?;
     ann.call(&format!("DELETE messages/{regretted}?forum={FORUM}"), "").await?;
     old.done(&format!("erase user {} --yes", ben.user().await?)).await?;

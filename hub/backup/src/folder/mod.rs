@@ -1,6 +1,8 @@
 //! A finished backup on disk: its checksums, and what a later backup can take over from it.
 
 pub mod index;
+pub mod source;
+pub mod summary;
 
 use std::{
     collections::{BTreeMap, BTreeSet},

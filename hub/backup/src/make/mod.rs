@@ -6,6 +6,7 @@
 pub mod files;
 mod locks;
 pub mod report;
+pub mod room;
 
 use std::{
     collections::BTreeSet,

@@ -9,7 +9,7 @@ use loop_proto::v1::{self, fact::Kind as Row, import_part::Kind as Part, site_en
 use prost::Message;
 use sha2::{Digest, Sha256};
 
-use super::{files::count_differing, reader::BackupReader, report::Compared};
+use super::{files::count_differing, newer::Newer, reader::BackupReader, report::Compared};
 use crate::{
     folder::index::{Entry, read_index},
     make::NewBackup,
@@ -39,7 +39,7 @@ pub async fn compare(
         {
             return Err(AdminError::Unfinished(why));
         }
-        let restored = Seen::read(&BackupReader::open(&again, progress)?)?;
+        let restored = Seen::read(&BackupReader::open(&again, &Newer::default(), progress)?)?;
         let files_differing =
             count_differing(files, read_index(&again)?.unwrap_or_default(), given.head.message_last);
         Ok(Compared { files_differing, ..Seen::read(given)?.compare(restored) })

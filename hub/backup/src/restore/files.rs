@@ -42,6 +42,8 @@ pub struct FileRestore<'a> {
     by_forum: BTreeMap<&'a str, Vec<(&'a Entry, &'a Image)>>,
     /// The images that the group had before, each with the number of messages that showed it.
     known: BTreeMap<String, usize>,
+    /// These are the times of the messages that show an image, in seconds, by their ids.
+    dates: &'a BTreeMap<u32, u64>,
     /// The group lets public images go straight to volunteers.
     takes_public: bool,
     progress: Progress,
@@ -54,6 +56,7 @@ impl<'a> FileRestore<'a> {
         dir: &'a Path,
         entries: &'a [Entry],
         damaged: &'a [String],
+        dates: &'a BTreeMap<u32, u64>,
         progress: Progress,
     ) -> Result<Self, AdminError> {
         let mut by_forum: BTreeMap<_, Vec<_>> = BTreeMap::new();
@@ -68,7 +71,7 @@ impl<'a> FileRestore<'a> {
         let known = if by_forum.is_empty() { Vec::new() } else { list_images(admin, shown).await? };
         let (damaged, known) = (damaged.iter().map(String::as_str).collect(), known.into_iter().collect());
         let takes_public = !by_forum.is_empty() && admin.status().await?.level >= PUBLIC_FROM_LEVEL;
-        Ok(Self { dir, entries, damaged, by_forum, known, takes_public, progress })
+        Ok(Self { dir, entries, damaged, by_forum, known, dates, takes_public, progress })
     }
 
     /// Restores the images of the forum with this key, which is the one in `state`. `only_missing`: it may have most of them.
@@ -98,7 +101,7 @@ impl<'a> FileRestore<'a> {
     ) -> Result<(), AdminError> {
         let forum_id = v1::ImportState::decode(state.clone()).map_or(0, |state| state.forum_id);
         for some in images.chunks(FILES_PER_COMMAND_MAX) {
-            let taken = select(admin, some, key, state).await?;
+            let taken = select(admin, some, key, self.dates, state).await?;
             if taken.is_empty() {
                 continue;
             }
@@ -226,14 +229,16 @@ pub fn piece(uploads: Vec<v1::Upload>) -> Bytes {
     v1::ImportPart { kind: Some(Part::Images(v1::RestoreUploads { uploads })) }.encode_to_vec().into()
 }
 
-/// Asks the hubs which images they take, so that no peer gets the bytes of an erased one.
+/// Asks the hubs which images they take, so that no peer gets the bytes of an erased or expired one.
 async fn select<'a>(
     admin: &Admin,
     images: &[(&'a Entry, &'a Image)],
     key: &str,
+    dates: &BTreeMap<u32, u64>,
     state: &Bytes,
 ) -> Result<Vec<(&'a Entry, &'a Image)>, AdminError> {
-    let part = piece(images.iter().map(|(entry, image)| describe(entry, image, key)).collect());
+    let described = images.iter().map(|(entry, image)| describe(entry, image, key));
+    let part = piece(described.flat_map(|image| for_each_message(image, dates)).collect());
     let request = v1::ImportRequest { part, state: state.clone() };
 
     let mut images = images.to_vec();
@@ -244,6 +249,19 @@ async fn select<'a>(
         });
     }
     Ok(images)
+}
+
+/// Describes an image once for each message that shows it, with that message's time. The hubs know expired messages by their times.
+fn for_each_message(image: v1::Upload, dates: &BTreeMap<u32, u64>) -> Vec<v1::Upload> {
+    if image.messages.is_empty() {
+        return vec![image];
+    }
+    let dated = |message: &v1::NamingMessage| v1::Upload {
+        messages: vec![*message],
+        stored_at_ms: dates.get(&message.message_id).map_or(0, |at_s| at_s.saturating_mul(1000)),
+        ..image.clone()
+    };
+    image.messages.iter().map(dated).collect()
 }
 
 /// How many of the files `given` are not the same `there`. Messages above `message_last` were written while the backup was made, and

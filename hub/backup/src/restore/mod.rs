@@ -4,6 +4,7 @@ mod bounds;
 mod drill;
 pub mod files;
 mod later;
+mod newer;
 mod reader;
 pub mod report;
 mod sender;
@@ -11,7 +12,9 @@ mod sender;
 use std::{collections::BTreeSet, path::Path, sync::Arc};
 
 use bytes::Bytes;
+use data_encoding::HEXLOWER;
 use loop_admin::{Admin, AdminError};
+use loop_atomjump::encryption::MessageKey;
 use loop_peer::message_keys;
 use loop_proto::v1;
 use tokio::time::Instant;
@@ -19,13 +22,17 @@ use tokio::time::Instant;
 use self::{
     files::FileRestore,
     later::{ForumAccess, Side},
+    newer::Newer,
     reader::BackupReader,
     report::RestoreReport,
     sender::Sender,
 };
 use crate::{
     check::{CheckReport, check},
-    folder::index::read_index,
+    folder::{
+        index::{Entry, read_index},
+        source::Source,
+    },
     import::{group, patiently},
     progress::Progress,
 };
@@ -35,7 +42,7 @@ const CONFLICTS_SHOWN: usize = 10;
 
 /// What is to be done.
 pub struct Restore<'a> {
-    /// The backup.
+    /// This is the backup's folder, or its tar file.
     pub dir: &'a Path,
     /// Whether all is compared afterwards.
     pub drill: bool,
@@ -48,10 +55,17 @@ pub struct Restore<'a> {
 impl Restore<'_> {
     /// Does it; what came of it.
     pub async fn run(&self, admin: &Admin) -> Result<RestoreReport, AdminError> {
+        // Unpacking may take long, so a hub that does not answer is reported first.
+        group(admin).await?;
+        self.run_from(&Source::open(self.dir)?, admin).await
+    }
+
+    pub(crate) async fn run_from(&self, source: &Source, admin: &Admin) -> Result<RestoreReport, AdminError> {
         let begun = Instant::now();
-        // What comes first may take long.
+        let dir = &*source.dir;
         let own = group(admin).await?;
-        let backup = Arc::new(BackupReader::open(self.dir, self.progress)?);
+        let newer = Newer::beside(source);
+        let backup = Arc::new(BackupReader::open(dir, &newer, self.progress)?);
         if backup.has_confinement() {
             // Hubs of an earlier release would leave open what is confined.
             let action = Some(v1::site_request::Action::ShowConfinement(v1::NoArguments {}));
@@ -67,22 +81,28 @@ impl Restore<'_> {
             let list = v1::DevicesRequest { action: v1::DeviceAction::List.into(), ..Default::default() };
             admin.devices(list).await?;
         }
-        let (index, is_own) = (read_index(self.dir)?, backup.group == Some(own));
-        let (has_files, index) = (index.is_some(), index.unwrap_or_default());
+        let (index, is_own) = (read_index(dir)?, backup.group == Some(own));
+        let has_files = index.is_some();
+        let index = without_blocked(index.unwrap_or_default(), &newer);
         let mut sender = Sender::new(admin, &backup, self.drill)?;
         let withdrawal = self.follow(admin, &backup, sender.survey(backup.head).await?).await?;
         let (damage, intact) = self.find_damage(admin).await?;
-        let files = FileRestore::new(admin, self.dir, &index, &damage.lost_files, self.progress).await?;
+        let files =
+            FileRestore::new(admin, dir, &index, &damage.lost_files, &backup.image_dates, self.progress)
+                .await?;
 
         // A server that is in use keeps its key, which its own backups have.
         let is_new = admin.status().await?.forums == 0;
-        let keys =
-            if is_new && !backup.has_lost_key { message_keys::of_folder(self.dir)? } else { Vec::new() };
-        if let Some((newest, former)) = keys.split_first() {
-            let former = Vec::from_iter(former.iter().map(|key| key.as_bytes().to_vec().into()));
-            patiently(true, || admin.offer_message_keys(newest.as_bytes(), former.clone())).await?;
+        if is_new && !newer.message_keys.is_empty() {
+            offer_keys(admin, &newer.message_keys).await?;
+        } else if is_new && !backup.has_lost_key {
+            offer_keys(admin, &message_keys::of_folder(dir)?).await?;
         }
         sender.begin(&backup, withdrawal).await?;
+        // What has been erased since reaches no peer. Only a drill restores it first, to compare all of the backup.
+        if !self.drill {
+            sender.send_tombstones(&newer.tombstones).await?;
+        }
         let (first, is_repeated) = (sender.first_state(), sender.is_repeated());
         // Bounds that the group has had before were changed on purpose.
         let here = if is_own || is_repeated { Vec::new() } else { admin.bounds().await? };
@@ -109,11 +129,19 @@ impl Restore<'_> {
         let took_s = begun.elapsed().as_secs();
         let published = has_files.then(|| index.iter().filter(|entry| entry.image.is_none()).count());
         let compared = match self.drill {
-            true => {
-                Some(drill::compare(admin, (self.dir, &backup, index), self.now_ms, self.progress).await?)
-            }
+            true => Some(drill::compare(admin, (dir, &backup, index), self.now_ms, self.progress).await?),
             false => None,
         };
+        if self.drill && !newer.tombstones.is_empty() {
+            let mut sender = Sender::new(admin, &backup, true)?;
+            sender.begin(&backup, v1::Withdrawal::default()).await?;
+            sender.send_tombstones(&newer.tombstones).await?;
+        }
+        // The backup's own server knows what has happened since.
+        if !is_own {
+            imported.notes.extend(newer.name.as_deref().map(follows_newer));
+            refused.extend(newer.unread);
+        }
         let lacks = backup.lacks.clone();
         Ok(RestoreReport { imported, images, published, lacks, refused, still_damaged, took_s, compared })
     }
@@ -171,4 +199,27 @@ impl Restore<'_> {
         let intact = intact.map(|forum| forum.key).collect();
         Ok((found, intact))
     }
+}
+
+/// Offers a new server the key of private messages, which comes before its former keys.
+async fn offer_keys(admin: &Admin, keys: &[MessageKey]) -> Result<(), AdminError> {
+    let Some((newest, former)) = keys.split_first() else { return Ok(()) };
+    let former = Vec::from_iter(former.iter().map(|key| key.as_bytes().to_vec().into()));
+    patiently(true, || admin.offer_message_keys(newest.as_bytes(), former.clone())).await
+}
+
+/// Leaves out the images that have been erased since the backup.
+fn without_blocked(mut index: Vec<Entry>, newer: &Newer) -> Vec<Entry> {
+    let blocked: BTreeSet<String> = newer.blocked_files().map(|hash| HEXLOWER.encode(hash)).collect();
+    index.retain(|entry| {
+        entry.image.is_none() || entry.blobs().all(|(_, blob)| !blocked.contains(&blob.sha256))
+    });
+    index
+}
+
+fn follows_newer(name: &str) -> String {
+    format!(
+        "the newer backup {name} lies beside this one, so what was erased or revoked until then stays so, and passwords are as they \
+         were then. To get exactly the older state, move this backup into a folder of its own, and restore it into a new server"
+    )
 }

@@ -19,11 +19,15 @@ use loop_proto::{
     ids::ForumKey,
     import_file::PEOPLE,
     sites::Scope,
+    uploads::UploadName,
     v1::{self, fact::Kind as Row, import_part::Kind as Part, site_entry::Value},
 };
 use prost::Message;
 
-use super::later::{ForumAccess, Side};
+use super::{
+    later::{ForumAccess, Side},
+    newer::Newer,
+};
 use crate::{
     folder::{self, NextIds, SESSIONS, TOMBSTONES, verify},
     import::{batch::Batch, open},
@@ -72,8 +76,13 @@ pub struct BackupReader {
     pub has_lost_key: bool,
     /// What the pieces cannot say of forums and accounts.
     pub details: v1::Details,
+    /// These are the times of the messages that show an image, in seconds, by their ids.
+    pub image_dates: BTreeMap<u32, u64>,
     /// Accounts first, and then sites, sessions and tombstones.
     people: Vec<Encoded<v1::ImportPart>>,
+    /// These users have an account.
+    accounts: BTreeSet<u32>,
+    site_ids: BTreeSet<Bytes>,
     owners: BTreeMap<Bytes, u32>,
     passwords: BTreeMap<Bytes, String>,
     /// By scope, and the site of each forum that is in one.
@@ -92,11 +101,15 @@ pub struct BackupReader {
 type Emit<'a> = &'a mut dyn FnMut(Part) -> io::Result<()>;
 
 impl BackupReader {
-    pub fn open(dir: &Path, progress: Progress) -> Result<Self, AdminError> {
+    /// Reads the backup in `dir`, without what `newer` backups say has been revoked.
+    pub fn open(dir: &Path, newer: &Newer, progress: Progress) -> Result<Self, AdminError> {
         let (contents, names) = verify(dir, progress)?;
         let (group, bounds, lacks) = (contents.group, contents.bounds, contents.lacks);
         let made_at_ms = if names.contains(TOMBSTONES) { contents.begun_at_ms } else { 0 };
-        let details = folder::read_details(dir)?;
+        let mut details = folder::read_details(dir)?;
+        if !newer.pass_key.is_empty() {
+            details.pass_key = newer.pass_key.clone();
+        }
         let mut backup = Self {
             group,
             made_at_ms,
@@ -108,7 +121,7 @@ impl BackupReader {
         };
         for file in [PEOPLE, SESSIONS, TOMBSTONES].into_iter().filter(|file| names.contains(*file)) {
             let file = dir.join(file);
-            backup.read_people(&file).map_err(|error| folder::unreadable(&file, &error))?;
+            backup.read_people(&file, newer).map_err(|error| folder::unreadable(&file, &error))?;
         }
         let files: Vec<_> =
             names.iter().filter(|name| name.ends_with(".sql")).map(|name| dir.join(name)).collect();
@@ -116,7 +129,7 @@ impl BackupReader {
         let (mut messages, mut recipients) = (BTreeSet::new(), BTreeSet::new());
         for file in &files {
             done.add(1);
-            backup.read_forum(file, &mut messages, &mut recipients).map_err(|error| {
+            backup.read_forum(file, newer, &mut messages, &mut recipients).map_err(|error| {
                 AdminError::Impossible(format!(
                     "cannot read {}: {error}. Nothing was restored",
                     file.display()
@@ -124,6 +137,7 @@ impl BackupReader {
             })?;
         }
         drop(done);
+        backup.add_restrictions(newer);
         // Visitors can whisper to any number, and a high one must not use up the ids here.
         let NextIds { next_message, next_user, .. } = contents.ids;
         recipients.retain(|user| *user != 0 && (next_user == 0 || u64::from(*user) < next_user));
@@ -139,12 +153,17 @@ impl BackupReader {
         Ok(backup)
     }
 
-    fn read_people(&mut self, file: &Path) -> io::Result<()> {
+    fn read_people(&mut self, file: &Path, newer: &Newer) -> io::Result<()> {
         let (mut parts, mut key) = (open(file)?, Bytes::new());
         while let Some(mut part) = parts.next_kind()? {
+            newer.revoke(&mut part);
             let users: Vec<u32> = match &mut part {
-                Part::Account(account) => vec![account.user_id],
+                Part::Account(account) => {
+                    self.accounts.insert(account.user_id);
+                    vec![account.user_id]
+                }
                 Part::Sites(sites) => {
+                    sites.entries.iter_mut().for_each(|entry| self.note_site(entry, newer));
                     sites.entries.iter().for_each(|entry| self.note_confinement(entry));
                     sites.entries.iter_mut().flat_map(v1::SiteEntry::users_mut).map(|id| *id).collect()
                 }
@@ -173,13 +192,52 @@ impl BackupReader {
         Ok(())
     }
 
+    /// A site that has been transferred since goes to its new owner, if this backup has their account.
+    fn note_site(&mut self, entry: &mut v1::SiteEntry, newer: &Newer) {
+        let Some(Value::Site(site)) = &mut entry.value else { return };
+        self.site_ids.insert(entry.scope.clone());
+        match newer.owner_of_site(&entry.scope).filter(|owner| *owner != site.owner) {
+            Some(owner) if self.accounts.contains(&owner) => site.owner = owner,
+            Some(_) => self.lacks.push(format!(
+                "the site {} has its former owner again, because this backup lacks the account of the new one: run `hubctl site \
+                 transfer`",
+                String::from_utf8_lossy(&entry.scope)
+            )),
+            None => {}
+        }
+    }
+
+    /// Adds the later bans, confinements, retentions and blocked images that concern this backup's sites, forums and users.
+    fn add_restrictions(&mut self, newer: &Newer) {
+        let mut batch = Batch::default();
+        let mut pages = Vec::new();
+        for entry in &newer.restrictions {
+            let scope = &entry.scope;
+            let has_scope = *scope == Scope::GROUP.0[..]
+                || self.site_ids.contains(scope)
+                || self.access.get(scope).is_some_and(|forum| newer.has_forum(forum.id));
+            let has_user =
+                !matches!(&entry.value, Some(Value::Ban(ban)) if !self.users.contains_key(&ban.user_id));
+            if has_scope && has_user {
+                self.note_confinement(entry);
+                pages.extend(batch.add(entry.clone()));
+            }
+        }
+        let parts =
+            pages.into_iter().chain(batch.take()).map(|entries| Part::Sites(v1::SiteEntries { entries }));
+        self.people.extend(parts.map(|part| Encoded::new(&v1::ImportPart { kind: Some(part) })));
+    }
+
     fn people(&self) -> impl Iterator<Item = Part> {
         self.people.iter().filter_map(|part| part.decode().kind)
     }
 
     fn note_confinement(&mut self, entry: &v1::SiteEntry) {
         match &entry.value {
-            Some(Value::Confinement(record)) => _ = self.confinements.insert(entry.scope.clone(), *record),
+            Some(Value::Confinement(record)) => {
+                let known = self.confinements.entry(entry.scope.clone()).or_insert(*record);
+                *known = known.or(*record);
+            }
             Some(Value::Site(site)) if site.desk => _ = self.desks.insert(entry.scope.clone()),
             Some(Value::Forum(_)) => _ = self.sites.insert(entry.id.clone(), entry.scope.clone()),
             _ => {}
@@ -198,6 +256,7 @@ impl BackupReader {
     fn read_forum(
         &mut self,
         file: &Path,
+        newer: &Newer,
         all: &mut BTreeSet<u32>,
         recipients: &mut BTreeSet<u32>,
     ) -> io::Result<()> {
@@ -210,6 +269,9 @@ impl BackupReader {
                 Row::MessageStored(row) if import::is_shown(&row) => {
                     self.add_user(row.author_id.unwrap_or(0));
                     recipients.extend(row.whisper_to_id);
+                    if !UploadName::all_in(&row.text).is_empty() {
+                        self.image_dates.insert(row.id, row.shouted_at_s);
+                    }
                     ids.push(row.id);
                 }
                 _ => {}
@@ -238,7 +300,14 @@ impl BackupReader {
             .map(|row| row.user_id)
             .chain(row.group_user_id)
             .for_each(|user| self.add_user(user));
-        row.password_hash = self.passwords.remove(&key).or(row.password_hash);
+        let (later_password, later_owner) = newer.access_of_forum(row.id, &key);
+        row.password_hash = later_password.or(self.passwords.remove(&key)).or(row.password_hash);
+        match later_owner {
+            Some(owner) if self.accounts.contains(&owner) => _ = self.owners.insert(key.clone(), owner),
+            // The former owner has given the forum to somebody whom this backup does not know.
+            Some(owner) if self.owners.get(&key) != Some(&owner) => _ = self.owners.remove(&key),
+            _ => {}
+        }
         let (owner, has_password) =
             (self.owners.get(&key).copied().unwrap_or(0), row.password_hash.is_some());
         self.access.insert(key.clone(), ForumAccess { id: row.id, owner, has_password });

@@ -119,6 +119,16 @@ impl<'a> Sender<'a> {
         self.settle(0).await
     }
 
+    /// Tells the hubs what a newer backup knows to be deleted.
+    pub async fn send_tombstones(&mut self, pages: &[v1::TombstonePage]) -> Result<(), AdminError> {
+        if self.state.read.has_end {
+            for page in pages {
+                self.send(Part::Tombstones(page.clone())).await?;
+            }
+        }
+        Ok(())
+    }
+
     /// Says what this restore cannot do.
     fn note_limits(&mut self, backup: &BackupReader, entries: usize, sessions: usize) {
         let v1::ImportState { is_later, is_repeated, is_faithful, users_raised, .. } = self.state.read;

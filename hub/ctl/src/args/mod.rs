@@ -363,9 +363,10 @@ pub enum Command {
     /// Messages, accounts, sessions, sites, bounds, and owners and passwords of forums are restored. Start new hubs
     /// with --await-restore, so that no visitor comes first and all ids stay. In a group that is in use, it adds
     /// what is missing, repairs what is damaged, and keeps what was written since. If it is interrupted, run it
-    /// again. Exit code 1: something was left out.
+    /// again. What a newer backup in the same folder knows to be erased or revoked stays so. Exit code 1: something
+    /// was left out.
     Restore {
-        /// The folder with the backup
+        /// The folder with the backup, or the tar file from the dashboard
         #[arg(value_name = "DIR")]
         dir: PathBuf,
         /// Afterwards compare everything with the backup, message by message. For a new group that exists

@@ -57,8 +57,8 @@ impl ErasedView {
 
 impl View for ErasedView {
     fn text_within(&self, _now_ms: u64, _width: Width) -> String {
-        const BYTES: &str =
-            "The bytes leave all files with the next scrub; `hubctl erase wait` has that done now.";
+        const BYTES: &str = "The bytes leave all files with the next scrub; `hubctl erase wait` has that done now. Backups keep them until they are deleted, \
+             which takes the hubs' daily ones a week by default.";
         let cached = if self.report.images > 0 {
             "Browsers that have shown an image may keep it in their cache for a day.\n"
         } else {
@@ -119,7 +119,7 @@ impl View for ScrubView {
         let done = self
             .problem()
             .is_none()
-            .then(|| "Every hub and every connected peer that can has erased what was deleted.\n".to_owned());
+            .then(|| "Every hub and every connected peer that can has erased what was deleted. Backups keep what they have.\n".to_owned());
         let lists = [
             ("Away; they erase when they return", &self.0.away),
             ("Their version deletes rows, but leaves the bytes in its files", &self.0.too_old),

@@ -85,7 +85,7 @@ impl EventLog {
         }
         let Some(before) = self.previous_uses.replace(uses) else { return };
         for (has_happened, text) in [
-            (uses.backups != before.backups, "An operator has made a backup."),
+            (uses.backups != before.backups, "An operator, or a hub's daily duty, has made a backup."),
             (uses.recovery_keys != before.recovery_keys, "An operator was shown the recovery key."),
             (uses.rotations != before.rotations, "An operator has rotated the secrets."),
         ] {

@@ -49,7 +49,7 @@ use crate::{
     assets, base_url,
     body::{Bodies, waits_for_continue},
     environment::Environment,
-    gateway::setup::{LinkError, Login, MakeBackup},
+    gateway::setup::{Backups, LinkError, Login},
     sender,
     shim::{self, Refusal},
 };
@@ -100,7 +100,7 @@ pub struct Dashboard {
     /// For pages that stay open.
     places: Arc<Places>,
     bodies: Bodies,
-    make_backup: Option<Box<MakeBackup>>,
+    backups: Option<Arc<dyn Backups>>,
     /// The last download was of a verified backup, and no browser has said yet that it has all of it.
     has_unconfirmed_backup: AtomicBool,
     down: CancellationToken,
@@ -130,17 +130,16 @@ impl Dashboard {
             recorder,
             places,
             bodies,
-            make_backup: None,
+            backups: None,
             has_unconfirmed_backup: AtomicBool::new(false),
             down,
         }
     }
 
-    /// Lets operators download the backups that `make` makes.
-    #[doc(hidden)]
+    /// Lets operators list, make and download backups.
     #[must_use]
-    pub fn with_backups(self, make: Box<MakeBackup>) -> Self {
-        Self { make_backup: Some(make), ..self }
+    pub fn with_backups(self, backups: Arc<dyn Backups>) -> Self {
+        Self { backups: Some(backups), ..self }
     }
 
     /// Returns the task that records events and the charts' samples, also while no page is open.
@@ -195,6 +194,7 @@ impl Dashboard {
             "/api/hosting" => respond(setup::hosting(&*self.desk)),
             "/api/quotas" => respond(setup::quotas(&*self.desk)),
             "/api/forum" => respond(self.forum_by_id(parts)),
+            "/api/backups" => respond(self.daily_backups().await),
             "/api/forums" => self.forums(parts).await,
             "/api/sites" => self.sites(parts).await,
             "/api/titles" => self.titles(parts).await,
@@ -232,6 +232,7 @@ impl Dashboard {
             }
             "/api/backup" => self.backup(parts).await.unwrap_or_else(|no| orders::refused(&no)),
             "/api/backup/received" => respond(self.confirm_backup(parts).await),
+            "/api/backups" => respond(self.back_up_now(parts).await),
             "/api/peer/preview" => respond(self.preview(parts, form).await),
             "/api/peer" | "/api/plan" | "/api/move" | "/api/reverse" => {
                 match Order::read(path, &parts.headers, form) {
@@ -260,13 +261,24 @@ impl Dashboard {
         Ok(view::preview(&setup::service(&*self.desk)?.preview_peer_state(peer, state).await))
     }
 
+    fn backups(&self) -> Result<&dyn Backups, Status> {
+        self.backups.as_deref().ok_or_else(|| Status::not_found("this hub makes no backups"))
+    }
+
+    async fn daily_backups(&self) -> Result<Vec<u8>, Status> {
+        Ok(view::daily_backups(&self.backups()?.daily().await?))
+    }
+
+    async fn back_up_now(&self, parts: &Parts) -> Result<Vec<u8>, Status> {
+        orders::require_json(&parts.headers)?;
+        self.backups()?.back_up_now().await?;
+        self.newest.forget().await;
+        self.daily_backups().await
+    }
+
     async fn backup(&self, parts: &Parts) -> Result<Answer, Status> {
         orders::require_json(&parts.headers)?;
-        let make = self
-            .make_backup
-            .as_ref()
-            .ok_or_else(|| Status::not_found("this hub makes no backups for browsers"))?;
-        let file = make().await?;
+        let file = self.backups()?.download().await?;
         self.has_unconfirmed_backup.store(file.is_verified, Ordering::Relaxed);
         let mut answer = answer::with_body(StatusCode::OK, HeaderValue::from_static("application/x-tar"), "");
         *answer.body_mut() = AnswerBody::coming(file.bytes, file.size);

@@ -4,7 +4,10 @@ use loop_proto::{ids::ForumKey, problems::refusals_in_words, v1};
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::readiness::Health;
+use crate::{
+    gateway::setup::{DailyBackup, DailyBackups},
+    readiness::Health,
+};
 
 /// Peers that are told of; those that want looking after come first.
 const PEERS_MAX: usize = 256;
@@ -16,6 +19,23 @@ const EVIDENCE_MAX: usize = 20;
 const PLANNED_MAX: usize = 50;
 /// As many as to ask for, to know whether there are more.
 pub const MOVES_ASKED: u32 = MOVES_MAX as u32 + 1;
+
+pub fn daily_backups(daily: &DailyBackups) -> Vec<u8> {
+    let one = |backup: &DailyBackup| {
+        let DailyBackup { name, at_ms, messages, bytes, is_complete, is_verified, is_foreign } = backup;
+        json!({
+            "name": name,
+            "at_ms": at_ms,
+            "messages": messages,
+            "bytes": bytes,
+            "is_complete": is_complete,
+            "is_verified": is_verified,
+            "is_foreign": is_foreign,
+        })
+    };
+    let backups = Vec::from_iter(daily.backups.iter().map(one));
+    json(&json!({"folder": daily.folder, "keep": daily.keep, "backups": backups}))
+}
 
 /// All but the forums.
 pub fn summary(

@@ -90,7 +90,9 @@ fn random(cx: &AdminContext) -> [u8; 32] {
 
 /// Logs that somebody reads what a backup has, and lets every hub's dashboard show that.
 pub(super) fn note_backup_begun(cx: &AdminContext) {
-    tracing::info!("an operator makes a backup, which has the key of private messages and the sites' keys");
+    tracing::info!(
+        "an operator or a daily duty makes a backup, which has the key of private messages and the sites' keys"
+    );
     count(cx, v1::Disclosures { backups: 1, recovery_keys: 0 });
 }
 

@@ -1,19 +1,44 @@
 //! A backup as a source for a recovery: of single rows, or of the replicated state.
 
-use std::{fs::File, io::BufReader, path::Path};
+use std::{
+    fs::File,
+    io::BufReader,
+    path::{Path, PathBuf},
+};
 
 use anyhow::{Context, Result, ensure};
-use loop_backup::{Backup, ForumFile, hash_of};
+use loop_backup::{Backup, DailyFolder, ForumFile, hash_of};
 use loop_hub_consensus::config::ConsensusConfig;
 use loop_net::paths;
 use loop_peer::backend::embedded::read_checkpoint_with_users;
-use loop_proto::v1::fact::Kind as Row;
+use loop_proto::{hub_folder::ANCHOR_FOLDER, v1::fact::Kind as Row};
 
-use crate::rebuild::{Merge, Source, key_of};
+use crate::{
+    config::RecoveryConfig,
+    rebuild::{Merge, Source, key_of},
+    site_notes::SiteNotes,
+};
 
 /// Makes a new standalone server in a folder, restores the backup into it if there is one, and stops it. Returns that server's
 /// configuration, and what the restore has left out.
 pub type TemporaryHub<'a> = &'a dyn Fn(&Path, Option<&Backup>) -> Result<(ConsensusConfig, Option<String>)>;
+
+/// Finds the hub's newest intact daily backup. Its log may be lost or founded anew, so the anchor says which server it is.
+pub fn newest_daily(config: &RecoveryConfig) -> Result<Option<PathBuf>> {
+    let folder = DailyFolder::new(config.backup_dir.clone());
+    let noted = SiteNotes::load(&config.hub.data_dir.join(ANCHOR_FOLDER)).map(|notes| notes.group);
+    if let Some(group) = noted.filter(|group| *group != 0) {
+        return Ok(folder.newest_intact(group));
+    }
+    let all = folder.list();
+    let Some(group) = all.iter().find_map(|daily| daily.summary.group) else { return Ok(None) };
+    ensure!(
+        !all.iter().any(|daily| daily.is_foreign(group)),
+        "{} has the backups of several servers: name the right one with --backup",
+        folder.path().display()
+    );
+    Ok(folder.newest_intact(group))
+}
 
 /// Adds the forums of which rows are lacking. Users have other ids in the backup of another group, so of that only messages
 /// count, by their fingerprints.

@@ -170,7 +170,7 @@ impl<'a> Sources<'a> {
         let of_backup = self.backup.and_then(|backup| backup.group);
         ensure!(
             group == 0 || of_backup.is_none_or(|of_backup| of_backup == group),
-            "the backup is of another server, whose users may have other ids. Leave out --backup, or restore it into a new server"
+            "the backup is of another server, whose users may have other ids. Leave out --backup, move a daily backup away, or restore it into a new server"
         );
         let dir = self.scratch.join("restored");
         let (config, left_out) = (self.temporary_hub)(&dir, self.backup)?;

@@ -98,7 +98,8 @@ fn prepare(
         config.has_anchor,
         "this hub has no anchor. Recover into an empty --data-dir, with --standalone and with --peer for each peer's folder"
     );
-    let backup = request.backup.as_deref().map(Backup::open).transpose()?;
+    let daily = if request.backup.is_none() { backup::newest_daily(config)? } else { None };
+    let backup = request.backup.as_deref().or(daily.as_deref()).map(Backup::open).transpose()?;
     let peers: Vec<Salvage> = request.peers.iter().map(|dir| open_peer(dir)).collect::<Result<_>>()?;
     let work = Preparation::begin(&config.hub.data_dir).context("cannot write into the data folder")?;
     let Examined { mut stored, database, notes, plan, anchor_damage } =
@@ -132,6 +133,9 @@ fn prepare(
         if request.open.is_empty() {
             return Ok(false);
         }
+    }
+    if let Some(daily) = &daily {
+        report.note(format!("the daily backup {} supplies what cannot be read", daily.display()));
     }
     let sources = Sources {
         config,
@@ -210,7 +214,8 @@ fn rebuild_anchor(
         .chain(restored.iter().filter_map(|one| one.path.parent()))
         .map(Path::to_owned)
         .collect();
-    let others: Vec<PathBuf> = request.peers.iter().chain(&request.backup).cloned().collect();
+    let others: Vec<PathBuf> =
+        request.peers.iter().chain(sources.backup.map(|backup| &backup.dir)).cloned().collect();
     let paths = files::gather(state, *anchor, &own, &others, new)?;
 
     missing.iter().for_each(|(forum, ids)| {
@@ -234,7 +239,7 @@ fn rebuild_anchor(
             listed(&overruled)
         ));
     }
-    let lacks_settings = !uncertain.is_empty() && request.backup.is_none();
+    let lacks_settings = !uncertain.is_empty() && sources.backup.is_none();
     let losses = Losses { forums: missing.keys().copied().collect(), paths, lacks_settings };
     if request.accept_loss {
         missing.iter().try_for_each(|(forum, ids)| commands::remove_messages(state, *forum, ids))?;

@@ -1,6 +1,6 @@
-// Shows the copies of the archive, and the age of the last backup, and downloads a new one.
+// Shows the copies of the archive, and the daily backups, and makes or downloads a new one.
 import { byId, saveFile } from '../../chat/view/dom.js';
-import { order, orderFile } from '../api.js';
+import { Poll, ask, order, orderFile } from '../api.js';
 import { nameOf } from '../state.js';
 import { fillTable } from '../table.js';
 import { onSubmit, setSentence, setText } from '../widgets.js';
@@ -35,18 +35,65 @@ function copyRow(copy, hasQuorum) {
   return { key: copy.peer, cells };
 }
 
+/**
+ * @typedef {object} DailyBackup
+ * @property {string} name
+ * @property {number} at_ms
+ * @property {number} messages
+ * @property {number} bytes
+ * @property {boolean} is_complete
+ * @property {boolean} is_verified
+ * @property {boolean} is_foreign
+ */
+
+/**
+ * @param {DailyBackup} backup
+ * @returns {import('../words.js').Status}
+ */
+function statusOf(backup) {
+  if (backup.is_foreign) return { text: 'Another server’s', note: 'Restore it, or move it elsewhere.', tone: 'warn' };
+  if (!backup.is_complete) return { text: 'Incomplete', note: 'It lacks some forums or files.', tone: 'warn' };
+  return backup.is_verified ? { text: 'Verified', tone: 'good' } : { text: 'Complete', note: 'Some messages could not be verified.', tone: 'idle' };
+}
+
+const dailyPoll = new Poll({
+  everyMs: 10_000,
+  load: () => ask('api/backups'),
+  show(/** @type {{ folder: string, keep: number, backups: DailyBackup[] }} */ { folder, keep, backups }) {
+    setSentence('daily-about', keep
+      ? `This hub makes a backup every night, and keeps the newest ${keep} in \`${folder}\`. They do not survive the loss of this machine, so copy them elsewhere.`
+      : 'This hub makes no daily backups. To get them, start it with `--backup-keep 7`.');
+    byId('daily-form').hidden = !keep;
+    fillTable('daily-backups', backups.map((backup) => ({
+      key: backup.name,
+      cells: [dateAndTime(backup.at_ms), statusOf(backup), backup.messages.toLocaleString('en'), size(backup.bytes), backup.name],
+    })));
+  },
+});
+
+onSubmit('daily-form', async () => {
+  setText('daily-said', 'The hub is making the backup …');
+  // A large backup takes longer than any other order.
+  const options = { method: 'POST', headers: { 'content-type': 'application/json' }, body: '{}', signal: null };
+  await ask('api/backups', options).finally(() => {
+    setText('daily-said', '');
+    dailyPoll.refresh();
+  });
+  setText('daily-said', 'The backup is made.');
+});
+
 onSubmit('backup-form', async () => {
   setText('backup-said', 'The hub is making the backup. Keep this page open …');
   const file = await orderFile('api/backup').finally(() => setText('backup-said', ''));
   const name = `loop-backup-${new Date().toISOString().slice(0, 'YYYY-MM-DD'.length)}.tar`;
   saveFile(name, file.type, file);
-  setSentence('backup-said', `Your browser saves ${size(file.size)} as ${name}. To restore it, start a new hub with \`--await-restore\`, unpack the file, and run \`hubctl restore loop-backup\`.`);
+  setSentence('backup-said', `Your browser saves ${size(file.size)} as ${name}. To restore it, start a new hub with \`--await-restore\`, and run \`hubctl restore ${name}\`.`);
   await order('api/backup/received', {});
 });
 
 /** @type {import('../state.js').Screen} */
 export const backupScreen = {
-  polls: [],
+  polls: [dailyPoll],
   render(summary) {
     const { archive, backup_age_ms: age } = summary;
     setSentence('backup-loss', withNames(summary.overview.loss, summary.peers));

@@ -138,7 +138,8 @@ impl World {
     }
 
     async fn back_up(&mut self, number: usize) -> Result<String> {
-        let folder = self.folder.path().join(number.to_string());
+        // The model expects what one backup has, so no newer one lies beside it.
+        let folder = self.folder.path().join(format!("{number}/backup"));
         self.hub.done(&format!("backup {}", folder.display())).await?;
         self.backups.push(Backup { step: number, folder, sites: self.sites.clone() });
         Ok("a backup is made".to_owned())

@@ -149,8 +149,8 @@ impl Loss {
         let age_ms = self.now_ms.saturating_sub(self.backup_at_ms);
         (age_ms > self.backup_age_max_ms()?).then(|| {
             format!(
-                "the last verified backup is {} old, so the backups have stopped or keep failing: run `hubctl backup DIR`, and read the \
-                 log of their job (`journalctl -u loop-hub-backup`). If you want no more, run `hubctl accept backup-overdue`",
+                "the last verified backup is {} old, so the backups have stopped or keep failing: run `hubctl backup DIR`, and see \
+                 in `hubctl duties` why the daily ones fail. If you want no more, run `hubctl accept backup-overdue`",
                 spelt(Duration::from_millis(age_ms))
             )
         })

@@ -206,8 +206,10 @@ impl Erased {
             .flatten()
             .flat_map(|file| [&file.sha256, &file.plain_sha256])
             .filter_map(|sha256| ContentHash::from_bytes(sha256));
+        // A restore that asks which images to send gives the time of their message, which may have expired.
+        let at_s = if image.stored_at_ms == 0 { u64::MAX } else { image.stored_at_ms / 1000 };
         let is_deleted = |message: &v1::NamingMessage| {
-            forum.is_some_and(|forum| self.has_message(forum, message.message_id))
+            forum.is_some_and(|forum| self.covers(forum, message.message_id, at_s))
         };
         hashes.any(|hash| state.is_blocked(hash))
             || image.name.is_some_and(|name| {

@@ -1,0 +1,120 @@
+//! Decides when a daily backup is due, and which ones are deleted. It is pure.
+
+use std::cmp::Reverse;
+
+use crate::folder::summary::Summary;
+
+const MINUTE_MS: u64 = 60_000;
+const DAY_MS: u64 = 24 * 60 * MINUTE_MS;
+/// The first hub begins at 03:00 UTC.
+const NIGHT_MS: u64 = 3 * 60 * MINUTE_MS;
+/// The hubs of a cluster begin so far apart within that hour, because they all ask the same peers.
+const HUBS_APART_MS: u64 = 10 * MINUTE_MS;
+
+/// One finished backup in the folder of daily backups.
+#[derive(Clone, Debug)]
+pub struct Daily {
+    /// This is the name of its folder.
+    pub name: String,
+    /// An incomplete backup lacks something, such as a forum whose peers were offline.
+    pub is_complete: bool,
+    pub summary: Summary,
+}
+
+impl Daily {
+    /// Returns whether this is another server's backup.
+    pub fn is_foreign(&self, group: u64) -> bool {
+        self.summary.group.is_some_and(|own| own != group)
+    }
+
+    const fn day(&self) -> u64 {
+        self.summary.begun_at_ms / DAY_MS
+    }
+}
+
+/// Returns whether a hub lacks a complete backup from its last nightly time or later. One from the future does not count.
+pub fn is_due(own: &[Daily], hub: u64, now_ms: u64) -> bool {
+    let time_of_day_ms = NIGHT_MS + (hub.saturating_sub(1) % 6) * HUBS_APART_MS;
+    let since_ms = now_ms.saturating_sub((now_ms + DAY_MS - time_of_day_ms) % DAY_MS);
+    !own.iter().any(|one| one.is_complete && (since_ms..=now_ms).contains(&one.summary.begun_at_ms))
+}
+
+/// Returns those of a server's `own` backups that go after the backup `new` was made. `keep` complete ones stay.
+pub fn outdated<'a>(own: &'a [Daily], new: &Daily, keep: usize) -> Vec<&'a Daily> {
+    let mut others: Vec<&Daily> = own.iter().filter(|one| one.name != new.name).collect();
+    others.sort_by_key(|one| Reverse(one.summary.age_order()));
+    let (complete, incomplete): (Vec<&Daily>, Vec<&Daily>) =
+        others.into_iter().partition(|one| one.is_complete);
+    let others_kept = keep.saturating_sub(1);
+
+    if !new.is_complete {
+        // Complete ones all stay, because they may have what the new one lacks. A retry replaces the attempts of its own day.
+        let (today, earlier): (Vec<&Daily>, Vec<&Daily>) =
+            incomplete.into_iter().partition(|one| one.day() == new.day());
+        return today.into_iter().chain(earlier.into_iter().skip(others_kept)).collect();
+    }
+    let last_verified = complete
+        .iter()
+        .copied()
+        .chain([new])
+        .filter(|one| one.summary.is_verified)
+        .max_by_key(|one| (one.name == new.name, one.summary.age_order()));
+    let spared = last_verified.map(|one| one.name.clone());
+    let oldest = complete.into_iter().skip(others_kept).filter(|one| Some(&one.name) != spared.as_ref());
+    oldest.chain(incomplete).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const HOUR_MS: u64 = 60 * MINUTE_MS;
+
+    /// Reads backups such as `v3`: a letter for verified, unverified or incomplete, and the hour. They are in the log's order.
+    fn backups(line: &str) -> Vec<Daily> {
+        let read = |(records, name): (u64, &str)| Daily {
+            name: name.to_owned(),
+            is_complete: !name.starts_with('i'),
+            summary: Summary {
+                begun_at_ms: name[1..].parse::<u64>().unwrap() * HOUR_MS,
+                records,
+                is_verified: name.starts_with('v'),
+                ..Summary::default()
+            },
+        };
+        (0..).zip(line.split_whitespace()).map(read).collect()
+    }
+
+    #[test]
+    fn a_backup_is_due_once_a_night() {
+        for (case, own, hub, hour, expected) in [
+            ("there is none", "", 1, 12, true),
+            ("the night has not come", "v12", 1, 26, false),
+            ("it has come", "v12", 1, 27, true),
+            ("it comes later for the second hub", "v12", 2, 27, false),
+            ("tonight's is made", "v12 u27", 1, 50, false),
+            ("the hub was off at night", "v27", 1, 60, true),
+            ("tonight's lacks something", "v12 i27", 1, 32, true),
+            ("the clock was wrong", "v12 v9000", 1, 27, true),
+        ] {
+            assert_eq!(is_due(&backups(own), hub, hour * HOUR_MS), expected, "{case}");
+        }
+    }
+
+    #[test]
+    fn old_backups_go_only_after_a_complete_one() {
+        for (case, own, expected) in [
+            ("two are kept", "v3 v27 v51", "v3"),
+            ("the last verified one stays", "v3 v27 u51 u75 u99", "u51 v3"),
+            ("a complete one replaces the attempts", "v3 i27 i51 v56", "i51 i27"),
+            ("an incomplete one displaces no complete one", "v3 v27 v51 i75", ""),
+            ("a retry replaces the same day's attempt", "v3 i27 i51 i56", "i51"),
+            ("attempts are bounded too", "v3 i27 i51 i75", "i27"),
+            ("a wrong clock keeps nothing for ever", "v9000 v27 v51", "v9000"),
+        ] {
+            let own = backups(own);
+            let gone = outdated(&own, own.last().unwrap(), 2);
+            assert_eq!(Vec::from_iter(gone.iter().map(|one| &*one.name)).join(" "), expected, "{case}");
+        }
+    }
+}

@@ -1,0 +1,58 @@
+//! Makes a backup on a hub's own disk, which it must not fill, because the hub takes no messages then.
+
+use std::{path::Path, time::Duration};
+
+use futures::future::{Either, select};
+use loop_admin::{Admin, AdminError};
+use loop_net::disk;
+use tokio::time::sleep;
+
+use super::{NewBackup, report::BackupReport};
+use crate::progress::Counter;
+
+const ANSWER_WITHIN: Duration = Duration::from_secs(15);
+/// A backup writes less than this between two checks of the disk.
+const SPARE_BYTES: u64 = 128 << 20;
+const CHECK_DISK_EVERY: Duration = Duration::from_millis(100);
+
+/// A hub that backs itself up. It asks its own port for operators, as `hubctl backup` would.
+#[derive(Clone)]
+pub struct OwnHub {
+    /// This is the hub's address for operators.
+    pub address: String,
+    /// This is the admin token, with the hubs' key if the connection needs TLS.
+    pub token: String,
+    /// The hub takes no messages if its disk has less room than this.
+    pub min_free_bytes: u64,
+}
+
+impl OwnHub {
+    pub(crate) fn connect(&self) -> Result<Admin, AdminError> {
+        Admin::new(std::slice::from_ref(&self.address), ANSWER_WITHIN)?.with_token(self.token.clone().into())
+    }
+
+    /// A backup stops when the disk has less room than this.
+    pub(crate) const fn reserve_bytes(&self) -> u64 {
+        self.min_free_bytes.saturating_add(SPARE_BYTES)
+    }
+}
+
+/// Makes a backup in `dir`. Returns `None` if it has stopped because less than `reserve_bytes` were free.
+pub async fn back_up_within(
+    admin: &Admin,
+    dir: &Path,
+    now_ms: u64,
+    reserve_bytes: u64,
+) -> Result<Option<BackupReport>, AdminError> {
+    let backup = NewBackup { dir, without_majority: false, now_ms, progress: |_, _| Counter::new(drop) };
+    let until_short = async {
+        while !disk::free(dir).is_ok_and(|free| free < reserve_bytes) {
+            sleep(CHECK_DISK_EVERY).await;
+        }
+    };
+    // The backup goes first, because it makes the folder whose disk is checked.
+    match select(Box::pin(backup.run(admin)), Box::pin(until_short)).await {
+        Either::Left((report, _)) => report.map(Some),
+        Either::Right(_) => Ok(None),
+    }
+}
