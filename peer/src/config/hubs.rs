@@ -1,7 +1,7 @@
 //! Where hubs are, and what lets a machine join them: as an operator writes both. Owns the file that keeps the addresses, because they came
 //! with a join code that no later start needs, and the one by which another code is recognised. Never dials.
 
-use std::{fmt, path::Path};
+use std::{fmt, fs, path::Path};
 
 use data_encoding::HEXLOWER;
 use loop_net::{
@@ -15,6 +15,8 @@ use sha2::{Digest, Sha256};
 use crate::identity::IdentityError;
 
 const FILE: &str = "hubs";
+/// This begins the lines of that file whose address a hub has named.
+const LEARNT: &str = "learnt ";
 const TOKEN_FILE: &str = "joined-by";
 /// Where hubs serve peers if nobody says otherwise.
 const PORT: u16 = 9080;
@@ -128,20 +130,44 @@ pub fn named_host(handed_out: &str) -> Option<String> {
     words.find(|word| word.trim_matches('.').contains('.')).map(str::to_owned)
 }
 
-/// Those of the last start in the data folder `dir`.
-pub fn kept_hubs(dir: &Path) -> Vec<String> {
-    let text = private_file::read(&dir.join(FILE)).ok().flatten().unwrap_or_default();
-    text.lines().filter(|line| HubAddr::parse(line).is_some()).map(str::to_owned).collect()
+/// The addresses that a peer keeps in its data folder.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct KeptHubs {
+    /// The volunteer or the join code has named these.
+    pub configured: Vec<HubAddr>,
+    /// A hub has last named these as the whole cluster.
+    pub learnt: Vec<HubAddr>,
 }
 
-/// Keeps them in `dir`; on disk when this returns.
-pub fn keep_hubs(dir: &Path, hubs: &[HubAddr]) -> Result<(), IdentityError> {
-    let hubs: Vec<&str> = hubs.iter().map(HubAddr::as_str).collect();
-    if kept_hubs(dir) == hubs {
-        return Ok(());
+impl KeptHubs {
+    /// Reads the file in the data folder `dir`, and skips its damaged lines.
+    pub fn load(dir: &Path) -> Self {
+        let bytes = fs::read(dir.join(FILE)).unwrap_or_default();
+        let text = String::from_utf8_lossy(&bytes);
+        Self {
+            configured: text.lines().filter_map(HubAddr::parse).collect(),
+            learnt: text.lines().filter_map(|line| HubAddr::parse(line.strip_prefix(LEARNT)?)).collect(),
+        }
     }
-    let path = dir.join(FILE);
-    private_file::replace(&path, hubs.join("\n").as_bytes()).map_err(IdentityError::at(&path))
+
+    /// Writes the file, unless it has exactly this content. It is on disk when this returns.
+    pub fn store(&self, dir: &Path) -> Result<(), IdentityError> {
+        let configured = self.configured.iter().map(HubAddr::to_string);
+        let learnt = self.learnt.iter().map(|hub| format!("{LEARNT}{hub}"));
+        let text = Vec::from_iter(configured.chain(learnt)).join("\n");
+        let path = dir.join(FILE);
+        if private_file::read(&path).is_ok_and(|kept| kept.as_ref() == Some(&text)) {
+            return Ok(());
+        }
+        private_file::replace(&path, text.as_bytes()).map_err(IdentityError::at(&path))
+    }
+}
+
+/// Returns the hubs for a start that names none.
+pub fn kept_hubs(dir: &Path) -> Vec<String> {
+    let KeptHubs { configured, learnt } = KeptHubs::load(dir);
+    let hubs = if configured.is_empty() { learnt } else { configured };
+    hubs.iter().map(HubAddr::to_string).collect()
 }
 
 #[cfg(test)]

@@ -24,7 +24,7 @@ use crate::{
 pub use error::ConfigError;
 use file::{File, read_file};
 pub use flags::{Arguments, Executor, Flags};
-pub use hubs::{HUBS_MAX, HubAddr, JoinToken, TOKEN_BYTES_MAX, keep_hubs};
+pub use hubs::{HUBS_MAX, HubAddr, JoinToken, KeptHubs, TOKEN_BYTES_MAX};
 use hubs::{kept_hubs, named_host, taken_apart};
 
 /// Published files kept when nothing else is said, MiB: many times AtomJump's own.
@@ -534,7 +534,7 @@ mod tests {
         assert_eq!(known.now, code.key());
 
         known.keep(dir.path()).unwrap();
-        keep_hubs(dir.path(), &config.hubs).unwrap();
+        KeptHubs { configured: config.hubs.clone(), learnt: Vec::new() }.store(dir.path()).unwrap();
         let later = Flags { data_dir: Some(dir.path().into()), ..Flags::default() };
         assert_eq!(Config::read(later, "x").unwrap().hubs, config.hubs, "later starts need no code");
         let cut_off = |left: usize| with(given[..left].to_owned()).unwrap_err();

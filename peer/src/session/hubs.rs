@@ -1,14 +1,20 @@
-//! Which hub to try next, and how long to wait before. Owns the list of addresses, configured and learnt.
-//! Never dials.
+//! Which hub to try next, and how long to wait before. Owns the list of addresses, configured and learnt, and keeps it in the data
+//! folder, so that a peer which restarts while its first hub is down finds the others. Never dials.
 
 use std::time::Duration;
 
 use rand::{RngExt, SeedableRng, rngs::StdRng};
+use tokio::time::Instant;
 
-use crate::config::{Config, HubAddr};
+use crate::{
+    config::{Config, HubAddr, KeptHubs},
+    identity::IdentityError,
+};
 
 /// Addresses one Welcome may teach.
 const LEARNT_MAX: usize = 16;
+/// The file is compared with the list in memory this often.
+const MENDED_EVERY: Duration = Duration::from_secs(5);
 const PAUSE_MIN: Duration = Duration::from_millis(100);
 const PAUSE_MAX: Duration = Duration::from_secs(10);
 /// At least so long, and half as long again at most, waits a peer that is refused for long.
@@ -19,8 +25,10 @@ const QUICK_DOUBLINGS: u32 = 3;
 
 /// The hubs a peer knows.
 pub struct Hubs {
-    configured: Vec<HubAddr>,
+    config: Config,
     learnt: Vec<HubAddr>,
+    /// This is `None` until the configured addresses are known to be right. Mistyped ones must not replace those in the file.
+    kept_at: Option<Instant>,
     last: Option<HubAddr>,
     failures: u32,
     rng: StdRng,
@@ -30,7 +38,44 @@ impl Hubs {
     /// Begins with the configured ones, in the operator's order.
     pub fn new(config: &Config, seed: [u8; 32]) -> Self {
         let rng = StdRng::from_seed(seed);
-        Self { configured: config.hubs.clone(), learnt: Vec::new(), last: None, failures: 0, rng }
+        Self { config: config.clone(), learnt: Vec::new(), kept_at: None, last: None, failures: 0, rng }
+    }
+
+    /// Adds the hubs that this peer knew before its restart, unless the volunteer has sent it to a wholly different server.
+    pub fn recall(&mut self) {
+        let KeptHubs { configured, mut learnt } = KeptHubs::load(&self.config.data_dir);
+        if !self.config.hubs.iter().any(|hub| configured.contains(hub) || learnt.contains(hub)) {
+            return;
+        }
+        learnt.retain(|hub| self.config.may_dial(hub));
+        learnt.truncate(LEARNT_MAX);
+        self.learnt = learnt;
+        self.kept_at = (configured == self.config.hubs).then(Instant::now);
+    }
+
+    /// Writes all addresses to the data folder. The caller knows that they are right, because a hub has answered.
+    pub fn keep(&mut self) -> Result<(), IdentityError> {
+        self.kept_at = Some(Instant::now());
+        KeptHubs { configured: self.config.hubs.clone(), learnt: self.learnt.clone() }
+            .store(&self.config.data_dir)
+    }
+
+    /// Writes the file again if it is outdated, damaged or missing.
+    pub fn mend(&mut self) {
+        // A data folder that has vanished must not be made again, because its disk may only be unmounted.
+        if self.kept_at.is_some()
+            && self.config.data_dir.is_dir()
+            && let Err(error) = self.keep()
+        {
+            tracing::debug!(%error, "cannot keep where the hubs are");
+        }
+    }
+
+    /// Does the same, but at most once in a few seconds.
+    pub fn mend_if_due(&mut self) {
+        if self.kept_at.is_some_and(|at| at.elapsed() >= MENDED_EVERY) {
+            self.mend();
+        }
     }
 
     /// The hub to try now: the one after the last, as the list is now; never the same twice if there are others. After the
@@ -48,12 +93,18 @@ impl Hubs {
         known[at].clone()
     }
 
-    /// Replaces what was learnt before. Returns how many addresses were left out because they are malformed, may not
-    /// be dialled, or are too many.
-    pub fn learn(&mut self, config: &Config, addrs: &[String]) -> usize {
+    /// Replaces what was learnt before, also in the file. Leaves out addresses that are malformed, may not be dialled, or are too many.
+    pub fn learn(&mut self, addrs: &[String]) {
         let parsed = addrs.iter().take(LEARNT_MAX).filter_map(|addr| HubAddr::parse(addr));
-        self.learnt = parsed.filter(|addr| config.may_dial(addr)).collect();
-        addrs.len() - self.learnt.len()
+        self.learnt = parsed.filter(|addr| self.config.may_dial(addr)).collect();
+        let left_out = addrs.len() - self.learnt.len();
+        if left_out > 0 {
+            tracing::debug!(
+                left_out,
+                "hub addresses not used: malformed, or --insecure-plaintext is not given"
+            );
+        }
+        self.mend();
     }
 
     /// A connection worked: the next failure is the first one again.
@@ -78,13 +129,15 @@ impl Hubs {
 
     /// All known addresses; never none, as a configuration names at least one.
     fn known(&self) -> impl Iterator<Item = &HubAddr> {
-        let learnt = self.learnt.iter().filter(|addr| !self.configured.contains(addr));
-        self.configured.iter().chain(learnt)
+        let learnt = self.learnt.iter().filter(|addr| !self.config.hubs.contains(addr));
+        self.config.hubs.iter().chain(learnt)
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::{fs, path::Path};
+
     use super::*;
     use crate::config::Flags;
 
@@ -97,25 +150,24 @@ mod tests {
 
     #[test]
     fn every_hub_has_its_turn_the_learnt_ones_too() {
-        let (config, mut hubs) = hubs(&["127.0.0.1:1", "127.0.0.1:2"]);
-        let left_out = hubs.learn(&config, &["127.0.0.1:3".into(), "127.0.0.1:1".into(), "nonsense".into()]);
-        assert_eq!(left_out, 1);
+        let (_, mut hubs) = hubs(&["127.0.0.1:1", "127.0.0.1:2"]);
+        hubs.learn(&["127.0.0.1:3".into(), "127.0.0.1:1".into(), "nonsense".into()]);
         let seen: Vec<String> = (0..4).map(|_| hubs.take().to_string()).collect();
         assert_eq!(seen, ["127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3", "127.0.0.1:1"]);
     }
 
     #[test]
     fn a_hub_just_learnt_of_is_tried_before_the_one_that_spoke_of_it() {
-        let (config, mut hubs) = hubs(&["127.0.0.1:1"]);
+        let (_, mut hubs) = hubs(&["127.0.0.1:1"]);
         hubs.take();
-        hubs.learn(&config, &["127.0.0.1:1".into(), "127.0.0.1:2".into()]);
+        hubs.learn(&["127.0.0.1:1".into(), "127.0.0.1:2".into()]);
         assert_eq!(hubs.take().as_str(), "127.0.0.1:2");
     }
 
     #[test]
     fn a_hub_elsewhere_is_not_learnt_without_leave() {
-        let (config, mut hubs) = hubs(&["127.0.0.1:1"]);
-        assert_eq!(hubs.learn(&config, &["10.0.0.7:9080".into()]), 1);
+        let (_, mut hubs) = hubs(&["127.0.0.1:1"]);
+        hubs.learn(&["10.0.0.7:9080".into()]);
         assert_eq!(hubs.take().as_str(), "127.0.0.1:1");
         assert_eq!(hubs.take().as_str(), "127.0.0.1:1");
     }
@@ -159,5 +211,69 @@ mod tests {
         assert!(longest <= PAUSE_MAX && longest > Duration::from_secs(8), "{longest:?}");
         hubs.worked();
         assert!(hubs.pause() <= PAUSE_MIN);
+    }
+
+    const CLUSTER: [&str; 3] = ["127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"];
+
+    /// Starts a peer that has joined, with these `--hub` options.
+    fn start(dir: &Path, addrs: &[&str]) -> Hubs {
+        let hub = addrs.iter().map(|addr| (*addr).to_owned()).collect();
+        let flags = Flags { hub, data_dir: Some(dir.into()), ..Flags::default() };
+        let mut hubs = Hubs::new(&Config::read(flags, "x").unwrap(), [3; 32]);
+        hubs.recall();
+        hubs
+    }
+
+    /// Joins the first hub, and then hears of all three.
+    fn join(dir: &Path) -> Hubs {
+        let mut hubs = start(dir, &CLUSTER[..1]);
+        hubs.keep().unwrap();
+        hubs.learn(&CLUSTER.map(String::from));
+        hubs
+    }
+
+    fn known(hubs: &Hubs) -> Vec<&str> {
+        hubs.known().map(HubAddr::as_str).collect()
+    }
+
+    #[test]
+    fn a_restarted_peer_knows_the_cluster_as_it_was_last_told() {
+        let dir = tempfile::tempdir().unwrap();
+        let mut hubs = join(dir.path());
+        assert_eq!(known(&start(dir.path(), &[])), CLUSTER);
+        assert_eq!(known(&start(dir.path(), &CLUSTER[..1])), CLUSTER);
+
+        hubs.learn(&[CLUSTER[0].into(), CLUSTER[1].into()]);
+        assert_eq!(known(&start(dir.path(), &[])), CLUSTER[..2]);
+    }
+
+    #[test]
+    fn another_servers_address_replaces_the_cluster_only_when_it_has_answered() {
+        let dir = tempfile::tempdir().unwrap();
+        join(dir.path());
+        let mut hubs = start(dir.path(), &["127.0.0.1:9"]);
+        assert_eq!(known(&hubs), ["127.0.0.1:9"]);
+        hubs.mend();
+        assert_eq!(known(&start(dir.path(), &[])), CLUSTER);
+        hubs.keep().unwrap();
+        assert_eq!(known(&start(dir.path(), &[])), ["127.0.0.1:9"]);
+    }
+
+    #[test]
+    fn a_damaged_file_gives_what_is_left_and_a_running_peer_mends_it() {
+        let dir = tempfile::tempdir().unwrap();
+        let mut hubs = join(dir.path());
+        let path = dir.path().join("hubs");
+        let whole = fs::read(&path).unwrap();
+        let mut flipped = whole.clone();
+        flipped[0] ^= 0x80;
+        fs::write(&path, flipped).unwrap();
+        assert_eq!(known(&start(dir.path(), &[])), CLUSTER);
+        hubs.mend();
+        assert_eq!(fs::read(&path).unwrap(), whole);
+
+        fs::remove_file(&path).unwrap();
+        hubs.mend();
+        assert_eq!(fs::read(&path).unwrap(), whole);
     }
 }

@@ -55,7 +55,7 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{
     backend::{Backend, ROOM_EVERY},
-    config::{Config, HubAddr, NotesCheck, Settings, keep_hubs},
+    config::{Config, HubAddr, NotesCheck, Settings},
     error::PeerError,
     hubs_key::HubsKey,
     identity::{Identity, IdentityError, PeerSecret},
@@ -169,6 +169,7 @@ impl Session {
         let mut peer = self.assemble(me, identity, backend, folder, broken_tx)?;
         let ended = self.serve(&mut peer, &mut broken).await;
         peer.disk_check.before_stop().await;
+        self.hubs.mend();
         let transfer = Arc::clone(&peer.transfer);
         drop(peer);
         transfer.end().await;
@@ -189,6 +190,7 @@ impl Session {
                 self.sleep(ROOM_EVERY).await;
                 continue;
             }
+            self.hubs.mend_if_due();
             let hub = self.hubs.take();
             if lacks_database {
                 self.shutdown.run_until_cancelled(self.report_lost_database(peer.transfer.me(), &hub)).await;
@@ -316,6 +318,7 @@ impl Session {
         };
         let token = self.config.join_token.clone();
         if let Some(me) = identity.peer_id {
+            self.hubs.recall();
             let is_news = token.is_some_and(|token| token.is_news(&dir));
             self.has_new_key = is_news && self.config.hubs_key.is_some_and(|key| key.is_news(&dir));
             if is_news && !self.has_new_key {
@@ -342,12 +345,12 @@ impl Session {
 
     /// Keeps where the hubs are, and by which key they are known: a later start may say neither. Not before one of them has answered,
     /// because what was mistyped would take the place of what was right.
-    fn keep_way(&self) -> Result<(), IdentityError> {
+    fn keep_way(&mut self) -> Result<(), IdentityError> {
         let dir = &self.config.data_dir;
         // The key that has followed this one may be there already.
         let key = self.config.hubs_key.and_then(|key| HubsKey::known(dir, Some(key.given)));
         key.map_or(Ok(()), |key| key.keep(dir))?;
-        keep_hubs(dir, &self.config.hubs)
+        self.hubs.keep()
     }
 
     /// That hubs know no such peer, and all that is to be done.
@@ -444,7 +447,7 @@ impl Session {
                 return Ok(Went::Unreached);
             }
         };
-        self.learn(&stream.welcome.hubs);
+        self.hubs.learn(&stream.welcome.hubs);
         if let Err(error) = self.keep_way() {
             tracing::warn!(%error, "cannot keep where the hubs are");
         }
@@ -496,12 +499,9 @@ impl Session {
         peer.mark.clear().map_err(PeerError::Checkpoints)?;
         let since = Instant::now();
         let direct_reads = self.direct_reads.as_ref().map(|reads| reads.listen(self.run_id));
-        let mut worker = Worker::new(peer, hub, &stream, cursor, direct_reads);
+        let mut worker = Worker::new(peer, &mut self.hubs, hub, &stream, cursor, direct_reads);
         let ended = worker.run(stream, broken, &self.shutdown).await;
         let well = worker.fed || since.elapsed() >= LIVED;
-        if let Some(hubs) = worker.newer_hubs.take() {
-            self.learn(&hubs);
-        }
         self.after(hub, ended, well)
     }
 
@@ -535,16 +535,6 @@ impl Session {
                 Ok(Went::Unreached)
             }
             Attempt::Fatal(why) => Err(PeerError::Backend(why)),
-        }
-    }
-
-    fn learn(&mut self, addrs: &[String]) {
-        let left_out = self.hubs.learn(&self.config, addrs);
-        if left_out > 0 {
-            tracing::debug!(
-                left_out,
-                "hub addresses not used: malformed, or --insecure-plaintext is not given"
-            );
         }
     }
 

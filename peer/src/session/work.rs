@@ -23,6 +23,7 @@ use super::{
     decode::{self, Described},
     driver::{DriveError, Effect},
     giving,
+    hubs::Hubs,
     link::{Quoted, WorkStream},
     mark::FIRST,
     outbox::Outbox,
@@ -68,6 +69,7 @@ type Step = Result<(), Ended>;
 /// One connection's state.
 pub struct Worker<'a> {
     peer: &'a mut Peer,
+    hubs: &'a mut Hubs,
     hub: HubAddr,
     outbox: Outbox,
     reads: Reads,
@@ -83,14 +85,13 @@ pub struct Worker<'a> {
     memory_bytes: u64,
     /// Whether records have come: the stream works.
     pub fed: bool,
-    /// The hubs there are now, if they have changed since the greeting.
-    pub newer_hubs: Option<Vec<String>>,
 }
 
 impl<'a> Worker<'a> {
     /// Takes over a greeted stream that began from `cursor`.
     pub fn new(
         peer: &'a mut Peer,
+        hubs: &'a mut Hubs,
         hub: &HubAddr,
         stream: &WorkStream,
         cursor: u64,
@@ -113,7 +114,7 @@ impl<'a> Worker<'a> {
             free_bytes: None,
             memory_bytes: 0,
             fed: false,
-            newer_hubs: None,
+            hubs,
             peer,
         }
     }
@@ -276,8 +277,9 @@ impl<'a> Worker<'a> {
         self.timers.set_idle(heartbeat.idle_ms, Instant::now());
         self.timers.heard_heartbeat(heartbeat.sent_us, heartbeat.rtt_us, Instant::now());
         if !heartbeat.hubs.is_empty() {
-            self.newer_hubs = Some(heartbeat.hubs);
+            self.hubs.learn(&heartbeat.hubs);
         }
+        self.hubs.mend_if_due();
         let passed = self.peer.reported.pass(&heartbeat.passed_audits);
         self.peer.teller.note(|given| given.checks_passed += passed);
         self.renew(heartbeat.next_secret).await
