@@ -97,7 +97,30 @@ fn is_anchored(status: &Value) -> bool {
     health["forums_without_anchor"] == 0 && health["images_without_anchor"] == 0
 }
 
-/// With the first machine gone, the group is one of three hubs with anchors, and spends a night without its volunteers.
+/// Waits until two anchors serve each forum, and the anchors have two copies of so many files.
+async fn wait_for_two_anchors(hub: &Installation, files: u64) -> Result<()> {
+    // The first hub is gone.
+    let anchors = |said: &Value, field: &str| -> Vec<Value> {
+        let peers = said["peers"].as_array().into_iter().flatten();
+        peers
+            .filter(|peer| peer["anchor_of_hub"].as_u64() > Some(1))
+            .map(|peer| peer[field].clone())
+            .collect()
+    };
+    let ids = anchors(&hub.done("peers").await?, "peer");
+    let is_on_two = |forum: &Value| {
+        forum["replicas"].as_array().is_some_and(|all| all.iter().filter(|id| ids.contains(id)).count() >= 2)
+    };
+    hub.until("forums on two anchors", "forums", |said| {
+        said["forums"].as_array().is_some_and(|all| all.iter().all(is_on_two))
+    })
+    .await;
+    let copies = |said: &Value| anchors(said, "files").iter().filter_map(Value::as_u64).sum::<u64>();
+    hub.until("files on two anchors", "peers", |said| copies(said) >= 2 * files).await;
+    Ok(())
+}
+
+/// With the first machine gone, the group is one of three hubs with anchors. It spends a night without its volunteers and without one hub.
 #[tokio::test(flavor = "multi_thread")]
 async fn standalone_grows_into_a_group_that_needs_no_volunteer() -> Result<()> {
     let mut first = Installation::standalone().await?;
@@ -136,6 +159,8 @@ async fn standalone_grows_into_a_group_that_needs_no_volunteer() -> Result<()> {
     hubs[0].done("hub remove h1 --yes").await?;
     assert!(first.ended().await?, "{}", first.log());
     hubs[0].until("anchored", "status", is_anchored).await;
+    // An image has two files.
+    wait_for_two_anchors(&hubs[0], 2 * images.len() as u64).await?;
     let mut written = Vec::new();
     for (writing, load) in writings {
         let promises = writing.stop().await?;
@@ -152,15 +177,22 @@ async fn standalone_grows_into_a_group_that_needs_no_volunteer() -> Result<()> {
     for machine in volunteers.iter_mut().chain(&mut hubs) {
         machine.kill().await?;
     }
-    hubs.iter_mut().try_for_each(|hub| hub.start(""))?;
+    let [_, mut third, mut fourth] = hubs;
+    third.start("")?;
+    fourth.start("")?;
+    let hubs = [&third, &fourth];
     for (((load, promises), image), hub) in written.iter().zip(&images).zip(hubs.iter().cycle()) {
-        assert_kept(&hubs.each_ref(), load, promises).await;
+        assert_kept(&hubs, load, promises).await;
         let visitor = eventually("read", PATIENCE, || Visitor::arrive(&hub.url, &load.forum)).await;
         let commit = Commit::new(1, "at night");
         eventually("written", PATIENCE, || visitor.commit(&hub.url, &commit)).await;
         eventually("shown", PATIENCE, || fetch(&hub.url, image)).await;
         eventually("shared", PATIENCE, || share(&hub.url, &visitor, 9)).await;
     }
+
+    // This volunteer was only ever given the address of the first hub.
+    volunteers[0].start("")?;
+    third.until("the volunteer is back", "status", |status| status["connected_peers"] == 3).await;
     Ok(())
 }
 

@@ -12,6 +12,7 @@ use loop_hub::{
     placement::{
         balance::{self, Fault, ForumRate, Heat, Load, Outcomes, PeerLoad, Policy, Usage},
         liveness,
+        space::ANCHORS_WANTED,
     },
 };
 use loop_proto::{
@@ -337,9 +338,9 @@ pub fn place(state: &HubState, present: &BTreeMap<PeerId, Present>, now_ms: u64)
     };
     let fruitless = |peer: &Peer| !count(peer).2 && outcomes.is_fruitless(peer, patience.now);
     peers.sort_by_key(|peer| (away(peer), standing(peer), fruitless(peer), count(peer).0, peer.id));
-    if let Some(anchor) = peers.iter().position(|peer| peer.is_anchor() && !away(peer)) {
-        peers[..=anchor].rotate_right(1);
-    }
+    let anchors = peers.iter().filter(|peer| peer.is_anchor() && !away(peer));
+    let anchors: Vec<PeerId> = anchors.take(ANCHORS_WANTED).map(|peer| peer.id).collect();
+    peers.sort_by_key(|peer| !anchors.contains(&peer.id));
     peers.truncate(Policy::default().replicas);
     peers.sort_by_key(|peer| {
         (away(peer), standing(peer), fruitless(peer), count(peer).1, count(peer).0, peer.id)

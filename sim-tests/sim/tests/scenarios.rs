@@ -24,7 +24,7 @@ fn seeds_of(story: &str) -> std::ops::RangeInclusive<u64> {
         "phases" => 1..=PARTS,
         "link-patterns" => 1..=PATTERN_PARTS,
         "promises" => 1..=SITUATIONS,
-        "private" | "operators-orders" => 1..=3,
+        "private" | "operators-orders" | "any-hub" => 1..=3,
         "migration-steps" | "hub-monorepo-823" => 1..=2,
         _ => 1..=1,
     }

@@ -7,6 +7,8 @@ use loop_raft_store::machine::Peer;
 
 /// Owners who must have what no anchor has.
 pub const OWNERS_MIN: usize = 2;
+/// So many anchors hold each forum and each file while they have room. Any one hub can then fail while all volunteers sleep.
+pub const ANCHORS_WANTED: usize = 2;
 
 /// A level of use. Data comes below a lower one than it leaves above, so nothing moves to and fro.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -21,7 +21,7 @@ use super::{
 };
 use crate::{
     mesh::presence::PeerLocation,
-    placement::space::{Watermark, are_enough},
+    placement::space::{ANCHORS_WANTED, Watermark, are_enough},
 };
 
 /// How many peers are asked to keep a file before it is given up.
@@ -70,10 +70,12 @@ struct Candidate {
     by_token: bool,
     /// It runs in a hub.
     is_anchor: bool,
+    /// It would soon evict the file.
+    is_crowded: bool,
 }
 
 impl Content {
-    /// Has up to three peers keep the file: an anchor first, and of different owners where there are some. Who has it on disk now.
+    /// Has up to three peers keep the file: two anchors first, and of different owners where there are some. Who has it on disk now.
     pub async fn hand_out(&self, upload: &Upload) -> Vec<PeerId> {
         self.hand_out_when_room(upload, true).await
     }
@@ -145,13 +147,14 @@ impl Content {
         (!holders.is_empty() || !missed_a_peer).then_some(holders)
     }
 
-    /// Leaves out volunteers who would soon evict the file, if enough others have room. An anchor takes it while it can, because only an
+    /// Leaves out volunteers who would soon evict the file, if enough others have room. One anchor takes it while it can, because only an
     /// eviction checks that the other copies are good.
     fn spare_crowded(&self, candidates: &mut Vec<Candidate>, bytes: u64) {
-        let has_room = |candidate: &Candidate| {
+        for candidate in candidates.iter_mut() {
             let space = self.mesh.presence.find(candidate.peer).and_then(|at| at.space(candidate.is_anchor));
-            candidate.is_anchor || space.is_none_or(|space| space.fits(bytes, Watermark::Fill))
-        };
+            candidate.is_crowded = space.is_some_and(|space| !space.fits(bytes, Watermark::Fill));
+        }
+        let has_room = |candidate: &Candidate| candidate.is_anchor || !candidate.is_crowded;
         if candidates.iter().filter(|candidate| has_room(candidate)).count() >= HOLDERS_MAX {
             candidates.retain(has_room);
         }
@@ -233,7 +236,7 @@ impl Content {
         let candidate = |peer: &Peer| {
             let owner = peer.owner.clone();
             let by_token = peer.by_token.is_some();
-            Candidate { peer: peer.id, owner, by_token, is_anchor: peer.is_anchor() }
+            Candidate { peer: peer.id, owner, by_token, is_anchor: peer.is_anchor(), is_crowded: false }
         };
         let is_restricted = needs_trusted_peer(state, path);
         // A trusted peer is asked even if it loses files, because new images may have no other place.
@@ -340,11 +343,13 @@ fn choose(candidates: &mut Vec<Candidate>, kept: &[Candidate]) -> Vec<Candidate>
             |candidate: &Candidate| candidate.by_token && others().any(|other| other.by_token);
         let is_new = |candidate: &Candidate| !others().any(|other| other.owner == candidate.owner);
         let is_another = |candidate: &Candidate| is_new(candidate) && !has_token_too(candidate);
-        let anchor = candidates
-            .iter()
-            .position(|candidate| candidate.is_anchor)
-            .filter(|_| !others().any(|other| other.is_anchor));
-        let at = anchor
+        let anchors = others().filter(|other| other.is_anchor).count();
+        let anchor_with_room =
+            candidates.iter().position(|candidate| candidate.is_anchor && !candidate.is_crowded);
+        let any_anchor = candidates.iter().position(|candidate| candidate.is_anchor);
+        let at = anchor_with_room
+            .filter(|_| anchors < ANCHORS_WANTED)
+            .or(any_anchor.filter(|_| anchors == 0))
             .or_else(|| candidates.iter().position(is_another))
             .or_else(|| candidates.iter().position(is_new));
         chosen.push(candidates.remove(at.unwrap_or(0)));
@@ -362,6 +367,7 @@ mod tests {
             owner: owner.to_owned(),
             by_token: false,
             is_anchor: false,
+            is_crowded: false,
         }
     }
 
@@ -381,13 +387,18 @@ mod tests {
     }
 
     #[test]
-    fn one_anchor_is_chosen_first() {
-        let anchor = |peer| Candidate { is_anchor: true, ..candidate(peer, "hubs") };
-        let mut all =
-            vec![candidate(1, "ann"), candidate(2, "bob"), candidate(3, "cy"), anchor(4), anchor(5)];
-        assert_eq!(
-            choose(&mut all, &[]).iter().map(|chosen| chosen.peer.get()).collect::<Vec<_>>(),
-            [4, 1, 2]
-        );
+    fn two_anchors_are_chosen_first_but_a_crowded_one_only_as_the_first() {
+        for (crowded, expected) in
+            [(&[][..], [4, 5, 1]), (&[4], [5, 6, 1]), (&[4, 5], [6, 1, 2]), (&[4, 5, 6], [4, 1, 2])]
+        {
+            let anchor = |peer| Candidate {
+                is_anchor: true,
+                is_crowded: crowded.contains(&peer),
+                ..candidate(peer, "hubs")
+            };
+            let mut all = vec![candidate(1, "ann"), candidate(2, "bob"), anchor(4), anchor(5), anchor(6)];
+            let chosen = Vec::from_iter(choose(&mut all, &[]).iter().map(|chosen| chosen.peer.get()));
+            assert_eq!(chosen, expected, "{crowded:?}");
+        }
     }
 }

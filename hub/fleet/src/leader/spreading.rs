@@ -1,4 +1,4 @@
-//! Has files put on other peers that too few have left, or no anchor has: published ones, and pictures that people have shared. Takes
+//! Has files put on other peers that too few have left, or too few anchors have: published ones, and pictures that people have shared. Takes
 //! restricted pictures from untrusted peers, or else replaces them there by their ciphertext.
 //!
 //! A portion of them is looked at at a time. Whoever is away for a while counts, as for forums: volunteers come and go.
@@ -35,7 +35,7 @@ use crate::{
     mesh::traffic::FileDemand,
     placement::{
         file_loss::urgent_mark,
-        space::{Space, Watermark},
+        space::{ANCHORS_WANTED, Space, Watermark},
     },
 };
 
@@ -59,7 +59,7 @@ struct Due {
     file: ContentFile,
     /// Who is lost and makes room in the list of those who have it.
     instead_of: Option<PeerId>,
-    /// It has enough copies, but none on an anchor.
+    /// It has enough copies, but too few on anchors.
     to_anchor: bool,
     /// A trusted peer that has it, where `instead_of` is only to lose it.
     kept_by: Option<PeerId>,
@@ -258,8 +258,9 @@ impl Holders {
             |peer: &PeerId| self.takers.contains(peer) && !file.holders.contains(peer) && fits(peer);
         let is_short = (is_urgent || staying().count() < self.replicas.min(HOLDERS_MAX))
             && self.takers.iter().any(can_take);
+        let is_anchor = |peer: &PeerId| self.anchors.contains(peer);
         let lacks_anchor =
-            !staying().any(|peer| self.anchors.contains(&peer)) && self.anchors.iter().any(can_take);
+            staying().filter(is_anchor).count() < ANCHORS_WANTED && self.anchors.iter().any(can_take);
         if !(is_short || lacks_anchor) {
             let instead_of = Some(holders().find(|peer| self.forbidden.contains(peer))?);
             let kept_by = Some(staying().find(|peer| self.connected.contains(peer))?);
@@ -269,7 +270,7 @@ impl Holders {
             return None;
         }
         let weakest =
-            holders().min_by_key(|peer| (!self.leaving.contains(peer), self.connected.contains(peer)));
+            holders().min_by_key(|peer| (!self.leaving.contains(peer), is_anchor(peer), is_here(peer)));
         let instead_of = weakest.filter(|_| file.holders.len() == HOLDERS_MAX);
         let full = self.takers.iter().copied().filter(|peer| !fits(peer)).collect();
         for anchor in self.anchors.iter().filter(|anchor| can_take(anchor)) {
@@ -421,6 +422,22 @@ mod tests {
         assert_eq!(peers.due(String::new, &on(&[1, 7])), None);
         peers.takers.remove(&peer(7));
         assert_eq!(peers.due(String::new, &on(&[1, 2])), None);
+    }
+
+    #[test]
+    fn a_file_goes_to_a_second_anchor_in_the_place_of_a_volunteer_and_to_no_third() {
+        let here: BTreeSet<PeerId> = [1, 2, 8, 9].map(peer).into();
+        let peers = Holders {
+            connected: here.clone(),
+            takers: here,
+            anchors: [7, 8, 9].map(peer).into(),
+            ..Holders::default()
+        };
+        for anchor in [7, 8] {
+            let due = peers.due(String::new, &on(&[anchor, 1, 2])).unwrap();
+            assert_eq!((due.to_anchor, due.instead_of), (true, Some(peer(1))));
+        }
+        assert_eq!(peers.due(String::new, &on(&[7, 8, 1])), None);
     }
 
     #[test]

@@ -13,7 +13,7 @@ use super::{
     balance::{Home, Outcomes, Patience, PeerLoad, Policy},
     full::is_out_of_room,
     liveness::LAG_MAX,
-    space::{Watermark, are_enough},
+    space::{ANCHORS_WANTED, Watermark, are_enough},
 };
 use crate::mesh::presence::{PeerLocation, Presence};
 
@@ -241,6 +241,7 @@ fn pick(mut candidates: Vec<Candidate>, replicas: usize) -> Vec<PeerId> {
     let peers = candidates.len();
     let mut chosen: Vec<Candidate> = Vec::new();
     while chosen.len() < replicas {
+        let lacks_anchor = chosen.iter().filter(|other| other.is_anchor).count() < ANCHORS_WANTED;
         let best = (0..candidates.len()).min_by_key(|at| {
             let candidate = &candidates[*at];
             let homes = || chosen.iter().map(|other| &other.home);
@@ -253,8 +254,8 @@ fn pick(mut candidates: Vec<Candidate>, replicas: usize) -> Vec<PeerId> {
             (
                 candidate.away,
                 standing,
-                // The first copy goes to an anchor, if one can be counted on.
-                !(candidate.is_anchor && chosen.is_empty()),
+                // The first copies go to anchors, if those can be counted on.
+                !(candidate.is_anchor && lacks_anchor),
                 candidate.fruitless,
                 majorities,
                 overfull,
@@ -356,5 +357,13 @@ mod tests {
         let away = |id| Candidate { away: true, ..peer(id, "", 0, 0) };
         assert_eq!(ids(vec![away(1), peer(2, "", 7, 7), away(3)]), [2, 1, 3]);
         assert!(ids(vec![away(1), away(2)]).is_empty());
+    }
+
+    #[test]
+    fn two_anchors_and_a_volunteer_get_a_new_forum() {
+        let anchor = |id, replicas| Candidate { is_anchor: true, ..peer(id, "hubs", replicas, 0) };
+        let peers =
+            vec![peer(1, "ann", 0, 0), peer(2, "bob", 0, 0), anchor(3, 9), anchor(4, 8), anchor(5, 7)];
+        assert_eq!(ids(peers), [5, 4, 1]);
     }
 }

@@ -365,6 +365,12 @@ pub const SCENARIOS: &[Scenario] = &[
         erasure::hung_follower,
     )
     .in_a(three_hubs),
+    Scenario::new(
+        "any-hub",
+        "any one hub fails while all volunteers sleep, and nothing is cached",
+        anchors::any_hub_fails,
+    )
+    .in_a(anchors::shape),
 ];
 
 /// The story of this name.

@@ -1,4 +1,4 @@
-//! Gives every forum a copy on an anchor, as far as anchors have room.
+//! Gives every forum copies on two anchors, as far as anchors have room.
 
 use std::cmp::Reverse;
 
@@ -6,6 +6,7 @@ use loop_proto::ids::ForumId;
 use loop_raft_store::machine::Forum;
 
 use super::{copies::beginning_at, forum_view::position, planner::Planner, step::Why, view::View};
+use crate::space::ANCHORS_WANTED;
 
 /// Forums that one plan checks. Each plan begins elsewhere, so all are checked in time.
 const CHECKED_MAX: usize = 8192;
@@ -13,16 +14,18 @@ const CHECKED_MAX: usize = 8192;
 const LOOKED_AT_MAX: usize = 256;
 
 impl View<'_> {
-    /// Some forums without a copy on an anchor, if an anchor could take one.
+    /// Returns some forums that are on too few anchors, and that another anchor could take.
     pub fn unanchored_forums(&self) -> Vec<ForumId> {
         let anchors = self.anchors_with_room();
         if anchors.is_empty() {
             return Vec::new();
         }
-        let is_anchor = |peer| self.peers[position(peer)].is_anchor && self.peers[position(peer)].stays;
         let is_unanchored = |forum: &&Forum| {
-            !forum.serving().any(is_anchor)
-                && anchors.iter().any(|anchor| self.has_spare_room(*anchor, forum.id))
+            let held = forum.serving().filter(|peer| self.is_staying_anchor(position(*peer))).count();
+            let could_take = |anchor: &usize| {
+                !forum.is_served_by(self.peers[*anchor].id) && self.has_spare_room(*anchor, forum.id)
+            };
+            held < ANCHORS_WANTED.min(self.wanted.of(self.state, forum)) && anchors.iter().any(could_take)
         };
         self.sample(is_unanchored)
     }
@@ -43,15 +46,25 @@ impl View<'_> {
 }
 
 impl Planner<'_> {
-    /// The anchor's copy is an additional one while there is a place for it. Another rule removes the surplus once it is confirmed.
+    /// Forums that no anchor holds come first.
     pub(super) fn anchor_forums(&mut self) {
+        for held in 0..ANCHORS_WANTED {
+            self.add_anchor(held);
+        }
+    }
+
+    /// Gives another anchor to the forums that are `held` by so many.
+    ///
+    /// The anchor's copy is an additional one while there is a place for it. Another rule removes the surplus once it is confirmed.
+    fn add_anchor(&mut self, held: usize) {
         let anchors = self.view.anchors_with_room();
         for at in 0..self.view.forums.len() {
             if anchors.is_empty() || self.is_full() {
                 return;
             }
             let (view, forum) = (&self.view, &self.view.forums[at]);
-            if forum.planned || !forum.joining.is_empty() || view.anchors_of(forum).next().is_some() {
+            let is_due = held < forum.anchors_wanted() && view.anchors_of(forum).count() == held;
+            if !is_due || forum.planned || !forum.joining.is_empty() {
                 continue;
             }
             let takers = anchors
@@ -65,8 +78,8 @@ impl Planner<'_> {
                 continue;
             };
             let is_full = forum.serving.len() >= self.policy.replicas_max.max(forum.wanted);
-            let movable =
-                forum.serving.iter().copied().filter(|peer| is_full && !view.is_pinned(forum, *peer));
+            let may_go = |peer: &usize| !view.is_pinned(forum, *peer) && !view.is_staying_anchor(*peer);
+            let movable = forum.serving.iter().copied().filter(|peer| is_full && may_go(peer));
             let replaces = movable.min_by_key(|peer| {
                 let on = &view.peers[*peer];
                 let is_dependable = on.connected || on.habit.is_some();
@@ -94,16 +107,59 @@ mod tests {
         world.state.forums().filter(has_one).count()
     }
 
+    /// Asserts that each forum is on so many anchors, and that nothing moves any more.
+    fn assert_on_anchors(world: &mut World, count: usize) {
+        world.settle(300);
+        for forum in world.state.forums() {
+            let anchors = forum.serving().filter(|id| world.state.peer(*id).unwrap().is_anchor());
+            assert_eq!(anchors.count(), count, "{}", forum.id);
+        }
+        world.assert_quiet(10);
+    }
+
     #[test]
-    fn every_forum_gets_a_copy_on_an_anchor_and_keeps_three_in_all() {
+    fn every_forum_gets_onto_two_anchors_as_hubs_join_and_keeps_three_copies() {
         let mut world = World::new(5);
         world.open_evenly(40, 5);
+        for (hub, anchors) in [(1, 1), (2, 2), (3, 2)] {
+            world.anchor(hub);
+            assert_on_anchors(&mut world, anchors);
+            world.assert_all_on(3);
+        }
+    }
+
+    #[test]
+    fn a_volunteer_makes_way_for_the_second_anchor_and_the_first_anchor_does_not() {
+        let mut world = World::new(0);
+        world.policy.replicas = 4;
         world.anchor(1);
+        ["ann", "bob", "cy"].into_iter().for_each(|owner| world.join(owner));
+        world.open(&[1, 2, 3, 4]);
         world.anchor(2);
-        world.settle(200);
-        assert_eq!(anchored(&world, &[6, 7]), 40);
-        world.assert_all_on(3);
-        world.assert_quiet(10);
+        assert_on_anchors(&mut world, 2);
+        assert_eq!(world.copies, 1);
+    }
+
+    #[test]
+    fn a_forum_that_is_to_have_one_copy_stays_on_one_anchor() {
+        let mut world = World::new(1);
+        world.policy.replicas = 1;
+        world.open(&[1]);
+        (1..=3).for_each(|hub| world.anchor(hub));
+        assert_on_anchors(&mut world, 1);
+        world.assert_all_on(1);
+    }
+
+    #[test]
+    fn the_third_anchor_takes_the_place_of_a_lost_one() {
+        let mut world = World::new(0);
+        (1..=3).for_each(|hub| world.anchor(hub));
+        ["ann", "bob"].into_iter().for_each(|owner| world.join(owner));
+        world.open(&[1, 2, 4]);
+        world.away(1, world.policy.grace_ms);
+        world.settle(100);
+        assert_eq!([1, 2, 3].map(|anchor| anchored(&world, &[anchor])), [0, 1, 1]);
+        assert_eq!(world.copies, 1);
     }
 
     #[test]

@@ -7,7 +7,7 @@ use loop_proto::{
 use loop_raft_store::machine::{Donor, Forum, HubState, JoinStage, Replica, ReplicaState};
 
 use super::{load::Load, policy::Policy};
-use crate::{balance::ForumRate, liveness};
+use crate::{balance::ForumRate, liveness, space::ANCHORS_WANTED};
 
 /// A task costs a replica that only applies what came of it this share of what it costs the primary.
 pub(super) const APPLY_SHARE: u64 = 4;
@@ -75,6 +75,11 @@ impl ForumView {
         self.serving.contains(&peer)
             || self.draining.iter().any(|draining| draining.peer == peer && !draining.may_be_replaced())
             || self.joining.iter().any(|(target, _)| *target == peer)
+    }
+
+    /// Returns how many of its copies belong on anchors.
+    pub fn anchors_wanted(&self) -> usize {
+        self.wanted.min(ANCHORS_WANTED)
     }
 
     pub fn is_replaced(&self, peer: usize) -> bool {

@@ -7,7 +7,7 @@
 //! 1. A replaced copy is taken back where too few live ones are left. A confined forum leaves untrusted peers, and no other
 //!    rule touches it meanwhile. A forum with one live copy gets another. A forum that refuses posts leaves its full peers.
 //! 2. Replicas on peers that are drained, removed or lost get a successor; forums with too few replicas get more.
-//!    Those with the fewest healthy copies come first. Then forums without a copy on an anchor get one.
+//!    Those with the fewest healthy copies come first. Then forums get copies on anchors, until two hold them.
 //! 3. A replaced copy is let go once its successor's was confirmed and has been for a while. Forums leave peers that are short of space.
 //! 4. A busy forum gets one more replica while there are peers with less to do, then its peers are relieved.
 //! 5. A forum with more replicas than it should have loses one, unless it would soon need it again (`sleepers.rs`).

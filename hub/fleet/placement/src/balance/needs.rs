@@ -150,9 +150,10 @@ impl Planner<'_> {
         // An operator's copies stay, unless these alone are too many.
         let is_pinned = |peer: &usize| view.is_pinned(forum, *peer) && !view.is_exposed(forum, *peer);
         let keeps_pinned = forum.serving.iter().copied().filter(is_pinned).count() <= forum.wanted;
-        let is_last_anchor = |peer: &usize| view.anchors_of(forum).eq([*peer]);
-        let anchors = view.anchors_of(forum).count();
-        let stays = |peer: &usize| is_tried(peer) || is_last_anchor(peer) || keeps_pinned && is_pinned(peer);
+        let has_spare_anchor = view.anchors_of(forum).count() > forum.anchors_wanted();
+        let is_needed_anchor = |peer: &usize| view.is_staying_anchor(*peer) && !has_spare_anchor;
+        let stays =
+            |peer: &usize| is_tried(peer) || is_needed_anchor(peer) || keeps_pinned && is_pinned(peer);
         let candidates = forum.serving.iter().copied().filter(|peer| can_go(peer) && !stays(peer));
         candidates.max_by_key(|peer| {
             let (on, clashes) = (&view.peers[*peer], view.clashes(forum, *peer, None));
@@ -165,8 +166,8 @@ impl Planner<'_> {
                 is_exposed,
                 // If a copy with room went instead, the forum could refuse posts.
                 on.is_at_limit,
-                // A second anchor got its copy while the volunteers were away, and would get it again the next night.
-                if on.is_anchor { 2 * usize::from(anchors > 2) } else { 1 },
+                // A spare anchor goes before a volunteer, whose copy would outlive the hubs.
+                on.is_anchor && has_spare_anchor,
                 clashes,
                 (view.shared_nights(forum, *peer, None), on.habit.is_some()),
                 *peer != forum.primary,

@@ -5,6 +5,7 @@
 //! evening. So the forum keeps it as a *reserve*, and a sleeper loses its place only to a peer with other hours.
 
 use super::{forum_view::ForumView, view::View};
+use crate::space::ANCHORS_WANTED;
 
 impl View<'_> {
     /// Counts the forum's other holders, apart from `except`, that sleep at the same hours as `peer`.
@@ -45,7 +46,7 @@ impl View<'_> {
 
         // Beside a known sleeper, an absent peer may well be in its first night.
         let may_be_doubled = wanted > 1 && sleepers > 0 && sleepers + absent > 1;
-        anchors < 2 && (may_be_evicted || may_be_doubled)
+        may_be_evicted && anchors <= ANCHORS_WANTED || may_be_doubled && anchors < ANCHORS_WANTED
     }
 
     /// Of these absent holders, returns the one whose night the others cover best, if all of them are sleepers.

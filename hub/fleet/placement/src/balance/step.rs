@@ -119,7 +119,7 @@ pub enum Why {
     UnprovenPrimary,
     /// Peers hold unevenly many primaries.
     UnevenPrimaries,
-    /// No copy is on an anchor.
+    /// Too few copies are on anchors.
     Unanchored,
     /// An untrusted peer has a copy of a confined forum.
     Confined,
@@ -167,7 +167,7 @@ impl fmt::Display for Why {
             Self::Lost => "a replica's peer is lost",
             Self::Drain => "a replica's peer is to be emptied, or is short of space",
             Self::TooFew => "fewer replicas than wanted",
-            Self::Unanchored => "no copy is on an anchor",
+            Self::Unanchored => "too few copies are on anchors",
             Self::Confined => "the forum is confined, and an untrusted peer has a copy",
             Self::Busy => "much more to do than for other forums",
             Self::TooMany => "more replicas than wanted",

@@ -285,7 +285,12 @@ impl<'a> View<'a> {
 
     /// The anchors that hold a forum once everything under way is done, and stay.
     pub fn anchors_of<'v>(&'v self, forum: &'v ForumView) -> impl Iterator<Item = usize> + 'v {
-        forum.holders().filter(|peer| self.peers[*peer].is_anchor && self.peers[*peer].stays)
+        forum.holders().filter(|peer| self.is_staying_anchor(*peer))
+    }
+
+    /// Returns whether a peer runs in a hub, and keeps what it holds.
+    pub fn is_staying_anchor(&self, peer: usize) -> bool {
+        self.peers[peer].is_anchor && self.peers[peer].stays
     }
 
     /// Whether evenness concerns this peer. Anchors and peers with plugins hold more than others on purpose.
@@ -346,6 +351,7 @@ impl<'a> View<'a> {
         let forum = &self.forums[at];
         let mean = self.mean(|peer| peer.replicas);
         let urgent = why == Why::LastCopy;
+        let anchors_left = self.anchors_of(forum).filter(|anchor| Some(*anchor) != replaces).count();
         // A copy that the forum can do without goes to nobody who should not read it.
         let is_needed = !matches!(why, Why::Busy | Why::Exposed);
         let may = |peer: &usize| {
@@ -365,7 +371,7 @@ impl<'a> View<'a> {
             // The last copy is doubled wherever there is room at once; any other one waits for somebody who should have it.
             let unwanted = (self.is_exposed(forum, *position), self.majorities(forum, *position, replaces));
             let overfull = mean.is_exceeded_by_half(peer.replicas);
-            let anchors = peer.is_anchor && self.anchors_of(forum).all(|anchor| Some(anchor) == replaces);
+            let anchors = peer.is_anchor && anchors_left < forum.anchors_wanted();
             (
                 (Reverse(standing), !self.has_spare_room(*position, forum.id), !anchors),
                 if urgent { (false, 0) } else { unwanted },
