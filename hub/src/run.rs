@@ -233,6 +233,11 @@ impl Parts {
                 self.log.clone(),
                 self.raft.clone(),
             )),
+            spawn(loop_hub_fleet::peers::record_facts(
+                self.mesh.clone(),
+                self.log.clone(),
+                self.raft.clone(),
+            )),
             spawn(tell_traffic(self.mesh.clone(), down.clone())),
             spawn(sizes::watch(self.env.clone(), self.log.clone(), self.held())),
             spawn(self.windows.cache.clone().tidy()),

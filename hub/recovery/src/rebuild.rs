@@ -466,7 +466,7 @@ fn is_enough(state: &HubState, forum: &Forum, source: &Source) -> bool {
 
 /// The row of a forum whose own is lost. Strangers may write only if the log says that they could.
 pub fn placeholder(forum: &Forum) -> v1::ForumStored {
-    let access = if forum.access.is_writable {
+    let access = if forum.access.known_read_only() == Some(false) {
         v1::ForumAccess::Public
     } else {
         v1::ForumAccess::PublicAdminWriteOnly

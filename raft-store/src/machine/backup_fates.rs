@@ -109,7 +109,7 @@ fates! { of_access of Access {
     claim => Rebuilt("A claim that was made is carried. Nobody can claim a restored forum."),
     passwords => ROUNDS,
     group_user => Rebuilt("`Forum::group_user` takes it from the list of subscribers, which follows the forum's row."),
-    is_writable => FROM_ROWS,
+    is_writable | read_only => FROM_ROWS,
 }}
 
 fates! { of_account of Account {

@@ -78,9 +78,16 @@ pub struct Access {
     pub is_assisted: bool,
     /// Everybody may write in it who may read it, as the log has said. Else only those who have its row know whether that is so.
     pub is_writable: bool,
+    /// This is what the newest row of a forum that is not `is_writable` says, if that was stored at `level::SAFE_DEFAULTS` or later.
+    pub read_only: Option<bool>,
 }
 
 impl Access {
+    /// Returns whether only the forum's team and subscribers may write, or `None` if only its copies know that.
+    pub const fn known_read_only(&self) -> Option<bool> {
+        if self.is_writable { Some(false) } else { self.read_only }
+    }
+
     /// Another password; empty: none.
     pub(super) fn set_password(&mut self, password: String) {
         if self.password.as_deref().unwrap_or_default() != password {

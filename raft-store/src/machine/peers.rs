@@ -83,6 +83,8 @@ pub struct Peer {
     pub anchor_of: Option<HubId>,
     /// An operator lets it hold confined forums.
     pub is_entrusted: bool,
+    /// This is what a hub has last seen of it.
+    pub facts: v1::PeerFacts,
 }
 
 /// A peer has broken a rule of answers, and is suspended for it.
@@ -158,6 +160,7 @@ impl Peer {
             keeps_outdated: false,
             anchor_of: None,
             is_entrusted: false,
+            facts: v1::PeerFacts::default(),
         }
     }
 

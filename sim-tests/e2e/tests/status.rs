@@ -11,7 +11,7 @@ use loop_sim_tests::{
 };
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use crate::integrity::{assert_exit, wait_for_confirmed_copies};
 
@@ -94,7 +94,7 @@ async fn an_order_that_makes_requests_fail_is_warned_of_and_status_names_them() 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_cost_of_a_loss_leaves_out_copies_that_would_not_survive_it() -> Result<()> {
-    let hub = Installation::standalone().await?;
+    let mut hub = Installation::standalone().await?;
     post(&hub, 1, "tea").await?;
     let volunteer = hub.add_volunteer("attic").await?;
     wait_for_confirmed_copies(&hub, 2).await;
@@ -118,6 +118,21 @@ async fn the_cost_of_a_loss_leaves_out_copies_that_would_not_survive_it() -> Res
     wait_for_words(&hub, "this same machine").await;
     assert!(!hub.hubctl("status").await?.out.contains("would cost the last few seconds"));
     hub.done("archive wait").await?;
+
+    keeper.kill().await?;
+    let killed_at = Instant::now();
+    let has_recorded = |duty: &Value| {
+        let age = duty["success_age_ms"].as_u64().map(Duration::from_millis);
+        duty["name"] == "peer-facts" && age.is_some_and(|age| age * 2 < killed_at.elapsed())
+    };
+    hub.until("recorded", "duties", |said| {
+        said["duties"].as_array().is_some_and(|all| all.iter().any(has_recorded))
+    })
+    .await;
+    hub.kill().await?;
+    hub.start("")?;
+    hub.ready().await;
+    wait_for_words(&hub, "would cost everything").await;
     Ok(())
 }
 

@@ -69,11 +69,11 @@ fn compared_record(state: &HubState, forum: ForumId) -> u64 {
     state.forum(forum).filter(|_| compares).map_or(0, |forum| forum.newest_record)
 }
 
-/// The row that lets only the forum's owner and subscribers write, or everybody; `None`: it is so already. `row` is what one peer says, and
+/// The row that lets only the forum's owner and subscribers write, or everybody; `None`: the log says so already. `row` is what one peer says, and
 /// the log has the new one for good, so whatever the hubs know themselves is as they know it.
 fn with_writers(forum: &Forum, row: v1::ForumStored, read_only: bool) -> Option<v1::ForumStored> {
     let known = &forum.access;
-    if (new_rows::is_read_only(&row) && !known.is_writable) == read_only {
+    if known.known_read_only() == Some(read_only) {
         return None;
     }
     let access = if read_only { ForumAccess::PublicAdminWriteOnly } else { ForumAccess::Public };
@@ -125,7 +125,15 @@ mod tests {
             [ForumAccess::Public, ForumAccess::PublicAdminWriteOnly].map(|access| row(&forum, access));
         assert_eq!(with_writers(&forum, open.clone(), true), Some(closed.clone()));
         assert_eq!(with_writers(&forum, closed.clone(), false), Some(open.clone()));
-        assert_eq!((with_writers(&forum, open, false), with_writers(&forum, closed, true)), (None, None));
+        assert_eq!(
+            with_writers(&forum, closed.clone(), true),
+            Some(closed.clone()),
+            "only a peer says that it is so"
+        );
+        for (row, read_only) in [(open, false), (closed, true)] {
+            forum.access.read_only = Some(read_only);
+            assert_eq!(with_writers(&forum, row, read_only), None);
+        }
     }
 
     #[test]

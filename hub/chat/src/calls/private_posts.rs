@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use loop_atomjump::{Fallback, draft_private};
+use loop_atomjump::{Fallback, draft_private, new_rows::is_read_only};
 use loop_hub_consensus::log::ProposeError;
 use loop_hub_gateway::CallError;
 use loop_proto::{
@@ -38,8 +38,8 @@ const PAUSE: Duration = Duration::from_millis(50);
 /// What a hub has learned from peers while it drafts one post.
 #[derive(Clone, Copy, Default)]
 struct Findings {
-    /// Whether a second copy lets the author write, although the cached forum is read-only. `None`: nobody was asked.
-    may_write: Option<bool>,
+    /// The cached forum is read-only, and no second copy has let the author write.
+    is_refusal_checked: bool,
     /// Whether the connected peers are too old to say who has used a name.
     lacks_older_names: bool,
 }
@@ -140,7 +140,12 @@ impl Calls {
             }
             Fallback::Refused => {
                 let user = self.log.read(|state| state.user_of(&post.task.session_id));
-                findings.may_write = Some(self.windows.second_copy_lets_write(forum, user).await);
+                // Either copy may be the liar's, so the second one admits nobody. Loading the window again settles the dispute.
+                if self.windows.second_copy_lets_write(forum, user).await {
+                    self.windows.cache.forget(forum);
+                } else {
+                    findings.is_refusal_checked = true;
+                }
             }
             _ => {}
         }
@@ -157,14 +162,24 @@ impl Calls {
         post.call.set_given(basis.given);
         let access =
             self.log.read(|state| Some(state.forum(forum)?.known_access())).ok_or(Fallback::NoRow)?;
+        let is_subscriber = self.log.read(|state| {
+            let subscribers = &state.forum(forum)?.subscribers()?.user_ids;
+            Some(
+                state
+                    .user_of(&post.task.session_id)
+                    .is_some_and(|user| subscribers.binary_search(&user).is_ok()),
+            )
+        });
+        let is_known = access.known_read_only().is_some() && is_subscriber.is_some();
 
         let is_unconfirmed = self.windows.has_unconfirmed_subscribers(forum);
         self.windows.draft(forum, as_of, |rows, is_from_peer| {
             let cached = rows.window.forum().ok_or(Fallback::NoWindow)?;
-            let rules = rules_of(cached, &access, findings);
+            let rules = rules_of(cached, &access, is_subscriber == Some(true));
             let drafted = draft_private(&post.call, &basis.writer, rows, &rules, findings.lacks_older_names)?;
             let is_refused = drafted.receipt.as_ref().is_none_or(|receipt| receipt.sid_json.is_none());
-            if is_refused && is_from_peer && findings.may_write.is_none() {
+            let is_doubtful = is_from_peer && is_read_only(&rules) && !is_known;
+            if is_refused && is_doubtful && !findings.is_refusal_checked {
                 return Err(Fallback::Refused);
             }
             // Such a window may lack the author's subscription, or the group user.
@@ -177,10 +192,11 @@ impl Calls {
 }
 
 /// Returns the columns of a forum's row that decide about a post. The `cached` row may be a liar's, so the log overrules it.
-fn rules_of(cached: &v1::ForumStored, known: &Access, findings: Findings) -> v1::ForumStored {
-    let may_write = known.is_writable || findings.may_write == Some(true);
+fn rules_of(cached: &v1::ForumStored, known: &Access, is_subscriber: bool) -> v1::ForumStored {
+    let may_write = is_subscriber || !known.known_read_only().unwrap_or_else(|| is_read_only(cached));
+    let access = if may_write { ForumAccess::Public } else { ForumAccess::PublicAdminWriteOnly };
     v1::ForumStored {
-        access: if may_write { ForumAccess::Public.into() } else { cached.access },
+        access: access.into(),
         group_user_id: known.group_user.or(cached.group_user_id),
         ..Default::default()
     }
@@ -202,17 +218,18 @@ mod tests {
 
     #[test]
     #[rustfmt::skip]
-    fn the_log_and_a_second_copy_overrule_a_peers_row_of_the_forum() {
+    fn the_log_overrules_a_peers_row_of_the_forum() {
         use ForumAccess::{Public, PublicAdminWriteOnly as ReadOnly};
-        let cached = v1::ForumStored { access: ReadOnly.into(), group_user_id: Some(666), ..Default::default() };
-        for (is_writable, group_user, may_write, expected) in [
-            (true,  Some(7), None,        (Public,   Some(7))),
-            (false, Some(7), Some(true),  (Public,   Some(7))),
-            (false, Some(7), Some(false), (ReadOnly, Some(7))),
-            (false, None,    None,        (ReadOnly, Some(666))),
+        for (said, is_writable, read_only, is_subscriber, group_user, expected) in [
+            (ReadOnly, true,  None,        false, Some(7), (Public,   Some(7))),
+            (ReadOnly, false, Some(false), false, Some(7), (Public,   Some(7))),
+            (Public,   false, Some(true),  false, Some(7), (ReadOnly, Some(7))),
+            (ReadOnly, false, Some(true),  true,  Some(7), (Public,   Some(7))),
+            (ReadOnly, false, None,        false, None,    (ReadOnly, Some(666))),
         ] {
-            let known = Access { group_user, is_writable, ..Access::default() };
-            let rules = rules_of(&cached, &known, Findings { may_write, ..Findings::default() });
+            let cached = v1::ForumStored { access: said.into(), group_user_id: Some(666), ..Default::default() };
+            let known = Access { group_user, is_writable, read_only, ..Access::default() };
+            let rules = rules_of(&cached, &known, is_subscriber);
             assert_eq!((rules.access(), rules.group_user_id), expected);
         }
     }

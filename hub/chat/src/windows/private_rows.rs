@@ -285,3 +285,39 @@ async fn the_ciphertext_from_before_an_edit_is_refused_without_a_fingerprint() {
         assert_eq!(read.map(|row| row.unwrap().text), expected);
     }
 }
+
+fn forum_row(id: u32, read_only: bool) -> v1::ForumStored {
+    let access = if read_only { v1::ForumAccess::PublicAdminWriteOnly } else { v1::ForumAccess::Public };
+    v1::ForumStored { id, access: access.into(), ..Default::default() }
+}
+
+/// Returns whether a restarted hub takes the shared forum for read-only, if its connected copies say these things.
+async fn is_taken_for_read_only(level: u32, history: &[bool], said: &[bool]) -> bool {
+    let mesh = lone_mesh();
+    for (peer, read_only) in (1..).zip(said) {
+        let page = v1::RowsReply { forum: Some(forum_row(SHARED, *read_only)), ..reply(Vec::new()) };
+        connect(&mesh, peer, move |_| Some(page.clone()));
+    }
+    let history =
+        history.iter().map(|read_only| store(SHARED, Kind::ForumStored(forum_row(SHARED, *read_only))));
+    let (windows, _state) = open(mesh, restarted(&with_shared_forum(level, history.collect())));
+    let row = windows.read(ForumId::new(SHARED), soon(), |view| Ok(view.window.unwrap().forum().cloned()));
+    loop_atomjump::new_rows::is_read_only(&row.await.unwrap().unwrap())
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_volunteer_can_open_a_read_only_forum() {
+    let earlier = level::SAFE_DEFAULTS - 1;
+    for (case, level, history, said, expected) in [
+        ("all copies lie", level::KNOWN, &[true][..], &[false, false][..], true),
+        ("it was opened again", level::KNOWN, &[true, false], &[true], false),
+        ("only the liar is awake", earlier, &[true], &[false], true),
+        ("the second copy contradicts", earlier, &[true], &[false, true], true),
+        ("the second copy confirms", earlier, &[true, false], &[false, false], false),
+    ] {
+        // Chance decides which copy is asked first.
+        for _ in 0..8 {
+            assert_eq!(is_taken_for_read_only(level, history, said).await, expected, "{case}");
+        }
+    }
+}

@@ -4,16 +4,19 @@
 //! itself as a subscriber, or name its victim as the group user, would have the hub decrypt those messages for it. So a subscription
 //! enters a window only if the state's own list has it. A forum from before the upgrade may lack that list, and then a second copy must
 //! confirm the subscription.
+//!
+//! The same holds for who may write: the state says whether a forum is read-only, or else a second copy must confirm that it is not.
 
 use std::{collections::BTreeSet, time::Duration};
 
+use loop_atomjump::new_rows::is_read_only;
 use loop_hub_gateway::CallError;
 use loop_proto::{
     ids::{ForumId, PeerId},
     sites::Scope,
-    v1,
+    v1::{self, ForumAccess},
 };
-use loop_raft_store::machine::{Forum, HubState, overrule_forum_row, sites::SiteRole};
+use loop_raft_store::machine::{Forum, HubState, level, overrule_forum_row, sites::SiteRole};
 use tokio::time::Instant;
 
 use super::{
@@ -38,6 +41,8 @@ struct Unconfirmed {
     subscribers: BTreeSet<u32>,
     /// The forum's row has a group user, or a rule on who may subscribe, that the state does not know.
     has_rules: bool,
+    /// The forum's row lets everybody write, although the forum has been read-only.
+    is_reopened: bool,
 }
 
 impl Unconfirmed {
@@ -49,11 +54,12 @@ impl Unconfirmed {
         Self {
             subscribers: subscribers(page).filter(|user| !is_vouched_for(*user)).collect(),
             has_rules: !is_group_known || !rules.domain.is_empty() || rules.has_password,
+            is_reopened: false,
         }
     }
 
     fn is_empty(&self) -> bool {
-        self.subscribers.is_empty() && !self.has_rules
+        self.subscribers.is_empty() && !self.has_rules && !self.is_reopened
     }
 }
 
@@ -88,12 +94,20 @@ impl Windows {
     ) -> Option<Duration> {
         let state = &self.cache.state;
         let mut unconfirmed = state.read(|state| {
-            let forum = state.forum(forum).filter(|_| !state.is_trusted(sender));
-            if let Some(list) = forum.and_then(Forum::subscribers) {
-                correct(page, list);
+            let Some(forum) = state.forum(forum).filter(|_| !state.is_trusted(sender)) else {
                 return Unconfirmed::default();
+            };
+            let mut unconfirmed = Unconfirmed::default();
+            match forum.subscribers() {
+                Some(list) => correct(page, list),
+                None => unconfirmed = Unconfirmed::of(state, forum, page),
             }
-            forum.map(|forum| Unconfirmed::of(state, forum, page)).unwrap_or_default()
+            match forum.access.known_read_only() {
+                Some(read_only) => set_read_only(page, read_only),
+                // Below this level, the state vouches for no forum at all.
+                None => unconfirmed.is_reopened = state.level() >= level::REFUSALS && page.lets_write(None),
+            }
+            unconfirmed
         });
         if unconfirmed.is_empty() {
             return None;
@@ -118,6 +132,7 @@ impl Windows {
                 page.subscriptions = second.subscriptions;
                 return None;
             }
+            unconfirmed.is_reopened &= !second.lets_write(None);
             if Rules::of(&second) == Rules::of(page) {
                 unconfirmed.has_rules = false;
                 for user in subscribers(&second) {
@@ -132,6 +147,9 @@ impl Windows {
         if let Some(row) = page.forum.as_mut().filter(|_| unconfirmed.has_rules) {
             // The log may yet bring a subscriber, who must not read as a made-up group user.
             row.group_user_id = state.read(|state| state.forum(forum)?.access.group_user);
+        }
+        if unconfirmed.is_reopened {
+            set_read_only(page, true);
         }
         (!unconfirmed.is_empty()).then_some(if is_disputed { RELOAD_DISPUTED_AFTER } else { RELOAD_AFTER })
     }
@@ -172,6 +190,12 @@ fn correct(page: &mut Page, list: &v1::ForumSubscribers) {
     page.subscriptions.retain(|row| !row.active || list.user_ids.binary_search(&row.user_id).is_ok());
     if let Some(row) = &mut page.forum {
         overrule_forum_row(row, list);
+    }
+}
+
+fn set_read_only(page: &mut Page, read_only: bool) {
+    if let Some(row) = page.forum.as_mut().filter(|row| is_read_only(row) != read_only) {
+        row.set_access(if read_only { ForumAccess::PublicAdminWriteOnly } else { ForumAccess::Public });
     }
 }
 

@@ -17,6 +17,8 @@ pub struct Machines {
     own: OnceLock<u64>,
     /// A peer stays listed while it is away. Only registered peers connect, so their limit bounds this.
     of_peers: Mutex<BTreeMap<PeerId, u64>>,
+    /// These peers have connected since [`Self::take_arrivals`] was last called.
+    arrivals: Mutex<BTreeSet<PeerId>>,
 }
 
 impl Machines {
@@ -32,11 +34,17 @@ impl Machines {
 
     /// Notes the machine that a connecting peer has `stated`. Peers up to release 0.4.0 state none, and are judged by their address.
     pub(crate) fn note(&self, peer: PeerId, stated: Option<u64>, is_from_loopback: bool) {
+        self.arrivals.lock().insert(peer);
         let mut of_peers = self.of_peers.lock();
         match stated.or_else(|| self.own().filter(|_| is_from_loopback)) {
             Some(machine) => of_peers.insert(peer, machine),
             None => of_peers.remove(&peer),
         };
+    }
+
+    /// Returns the peers that have connected since the last call.
+    pub(crate) fn take_arrivals(&self) -> BTreeSet<PeerId> {
+        std::mem::take(&mut self.arrivals.lock())
     }
 
     /// Returns the peers that run on the machine of this hub, or of a hub that has sent one of the `reports`.

@@ -15,6 +15,7 @@ use std::{
 
 use loop_hub_placement::space::Space;
 use loop_proto::{ids::PeerId, v1};
+use loop_raft_store::machine::HubState;
 use parking_lot::Mutex;
 use tokio::{sync::watch, time::Instant};
 
@@ -309,9 +310,12 @@ impl Presence {
     }
 
     /// The peers that have used all or nearly all of this month's traffic, also those that have gone since they said so.
-    pub(crate) fn near_traffic_limit(&self, now_ms: u64) -> Vec<PeerId> {
+    pub(crate) fn near_traffic_limit(&self, state: &HubState, now_ms: u64) -> Vec<PeerId> {
+        let staying = state.peers().filter(|peer| !state.is_removed(peer.id));
+        let mut until_ms: BTreeMap<PeerId, u64> =
+            staying.map(|peer| (peer.id, peer.facts.pauses_until_ms)).collect();
         let inner = self.inner.lock();
-        let mut until_ms = inner.pauses_until_ms.clone();
+        until_ms.extend(&inner.pauses_until_ms);
         until_ms.extend(
             inner.here.iter().filter_map(|(peer, here)| Some((*peer, here.status()?.pauses_until_ms))),
         );
@@ -415,9 +419,21 @@ impl Presence {
         ids.into_iter().filter_map(|peer| Some((peer, inner.find(peer)?))).collect()
     }
 
-    /// Returns the peers that run on the machine of any hub, or did so when this hub last saw them.
-    #[doc(hidden)]
-    pub fn peers_beside_hubs(&self) -> BTreeSet<PeerId> {
+    /// Returns the absent peers that have told any hub that their database is gone.
+    pub fn without_database(&self, state: &HubState) -> BTreeSet<PeerId> {
+        let is_connected = |peer| self.find(peer).is_some();
+        let recorded = state.peers().filter(|peer| peer.facts.lacks_database && !is_connected(peer.id));
+        recorded.map(|peer| peer.id).chain(self.refused.without_database(is_connected)).collect()
+    }
+
+    /// Returns the peers that run on the machine of any hub, or did so when they were last seen.
+    pub fn peers_beside_hubs(&self, state: &HubState) -> BTreeSet<PeerId> {
+        let recorded = state.peers().filter(|peer| peer.facts.is_beside_hub);
+        recorded.map(|peer| peer.id).chain(self.seen_beside_hubs()).collect()
+    }
+
+    /// Returns those of them that this hub has seen since its start, or that another hub reports now.
+    pub fn seen_beside_hubs(&self) -> BTreeSet<PeerId> {
         let is_at_other_hub = |peer| matches!(self.find(peer), Some(PeerLocation::Remote { .. }));
         self.machines.beside_hubs(&self.hub_problems.current(), is_at_other_hub)
     }

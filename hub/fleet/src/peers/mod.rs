@@ -8,6 +8,7 @@ mod catch_up;
 mod completion;
 mod context;
 mod copies;
+mod facts;
 mod feed;
 mod full_resync;
 mod guard;
@@ -28,6 +29,7 @@ mod work;
 
 pub use allowance::Allowance;
 pub use context::PeersContext;
+pub use facts::record_facts;
 pub use guard::ASKS_WITHIN;
 pub(crate) use kept_files::kept_in;
 pub use mount::mount;

@@ -64,7 +64,7 @@ async fn prepare(cx: &PeersContext, peer: PeerId, leaves: bool) -> Option<()> {
 async fn review(cx: &PeersContext, connection: &PeerConnection, asked_at_ms: u64) -> Option<v1::Review> {
     let peer = connection.peer;
     let cursors = cx.mesh.presence.cursors();
-    let beside_hubs = cx.mesh.presence.peers_beside_hubs();
+    let beside_hubs = cx.log.read(|state| cx.mesh.presence.peers_beside_hubs(state));
     let (sole, drains) = cx.log.read(|state| {
         let drains = state.peer(peer).is_some_and(|known| known.state == PeerState::Draining);
         (dependents(state, cursors, [peer].into(), beside_hubs), drains)
@@ -85,7 +85,7 @@ fn handover(
 ) -> impl FnOnce(Option<Protection>) -> v1::Handover + use<> {
     let peer = connection.peer;
     let (config, connected, now_ms) = (cx.config.clone(), cx.mesh.presence.everyone(), cx.log.now().0);
-    let beside_hubs = cx.mesh.presence.peers_beside_hubs();
+    let beside_hubs = cx.log.read(|state| cx.mesh.presence.peers_beside_hubs(state));
     let lost = connection.missing_files.lock().lost.clone();
     let (state, files) = cx.log.read(|state| {
         let mut survivors = successors(state, &connected);

@@ -103,7 +103,9 @@ fn protection_without(
 /// Adds notes about peers at or near their monthly limit of traffic. Returns a problem if their pause would take something away.
 #[doc(hidden)]
 pub fn traffic_limits(notes: &mut Vec<String>, log: &AgreedLog, presence: &Presence) -> Option<v1::Problem> {
-    let (cursors, limited) = (presence.cursors(), presence.near_traffic_limit(log.now().0));
+    let cursors = presence.cursors();
+    let now_ms = log.now().0;
+    let limited = log.read(|state| presence.near_traffic_limit(state, now_ms));
     let (here, away): (BTreeSet<PeerId>, BTreeSet<PeerId>) =
         limited.into_iter().partition(|peer| cursors.contains_key(peer));
     if !away.is_empty() {
@@ -119,7 +121,7 @@ pub fn traffic_limits(notes: &mut Vec<String>, log: &AgreedLog, presence: &Prese
     let warning =
         format!("{} will soon pause at the monthly limit of traffic (loop-peer --max-traffic)", names(&here));
     let subject = names(&here);
-    let beside_hubs = presence.peers_beside_hubs();
+    let beside_hubs = log.read(|state| presence.peers_beside_hubs(state));
     let (sole, _) = log.read(|state| dependents(state, cursors, here, beside_hubs))();
     if sole == v1::Dependents::default() {
         notes.push(format!("{warning}; other peers have all that is there"));

@@ -62,7 +62,7 @@ impl Health {
             copies,
             is_uncounted: forums.is_none() || !files.is_finished,
             has_damage: self.has_damage(),
-            beside_hubs: self.mesh.presence.peers_beside_hubs(),
+            beside_hubs: self.log.read(|state| self.mesh.presence.peers_beside_hubs(state)),
             forums: walked.map(|walked| walked.census.copies).unwrap_or_default(),
             now_ms: self.log.now().0,
             hubs: self.mesh.group.all().len(),

@@ -118,7 +118,7 @@ impl Health {
             alike.map(|problem| problem.text.clone()).collect()
         };
         let beside_hubs =
-            presence.peers_beside_hubs().into_iter().filter(|peer| presence.here(*peer).is_some());
+            presence.seen_beside_hubs().into_iter().filter(|peer| presence.here(*peer).is_some());
         v1::ShareProblemsRequest {
             hub_id,
             urgent: sentences(Urgency::Urgent),

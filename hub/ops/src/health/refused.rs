@@ -4,7 +4,8 @@
 //! are notes: the operator has wanted them refused, or any stranger can cause them.
 
 use loop_hub_fleet::mesh::refused::{Cause, Refusal};
-use loop_proto::{problems::Kind, time::spelt};
+use loop_proto::{problems::Kind, time::spelt, v1};
+use loop_raft_store::machine::Peer;
 
 use super::{findings::Report, problems::NamedPeer, seen::Health};
 
@@ -19,6 +20,7 @@ const IF_NO_DATABASE: &str =
 
 impl Health {
     pub(super) fn add_refused(&self, report: &mut Report) {
+        report.add(self.lost_databases());
         let mut refusals = self.mesh.presence.refused.recent();
         refusals.retain(|refusal| self.still_holds(refusal));
         for alike in refusals.chunk_by(|one, next| one.cause == next.cause) {
@@ -31,17 +33,36 @@ impl Health {
             let text = named.join(". ");
             let subject = alike[0].peer.map(|peer| peer.to_string()).unwrap_or_default();
             match alike[0].cause {
-                Cause::NoDatabase => {
-                    report.add([Kind::PeerWithoutDatabase
-                        .problem(format!("{text}. {IF_NO_DATABASE}"))
-                        .about(subject)]);
-                }
+                // `lost_databases` has reported these peers.
+                Cause::NoDatabase => {}
                 Cause::Ahead => {
                     report.add([Kind::PeerAhead.problem(format!("{text}. {IF_AHEAD}")).about(subject)])
                 }
                 Cause::Unwanted | Cause::Copy | Cause::Limit | Cause::Stranger => report.note([text]),
             }
         }
+    }
+
+    /// Reports the peers that have lost their database, also if they told another hub so, or this one before its restart.
+    fn lost_databases(&self) -> Option<v1::Problem> {
+        self.log.read(|state| {
+            let mut peers = self.mesh.presence.without_database(state);
+            peers.retain(|peer| state.unwanted(*peer).is_none());
+            let subject = peers.first()?.to_string();
+            let describe = |peer: &Peer| {
+                format!(
+                    "{} has said that its database is gone from its data folder",
+                    NamedPeer(peer.id, peer.name.clone())
+                )
+            };
+            let mut named: Vec<String> =
+                peers.iter().take(NAMED_MAX).filter_map(|peer| state.peer(*peer)).map(describe).collect();
+            if peers.len() > NAMED_MAX {
+                named.push(format!("So have {} more", peers.len() - NAMED_MAX));
+            }
+            let text = named.join(". ");
+            Some(Kind::PeerWithoutDatabase.problem(format!("{text}. {IF_NO_DATABASE}")).about(subject))
+        })
     }
 
     /// A refusal is over when another hub has let the peer in, or the operator has dealt with it.

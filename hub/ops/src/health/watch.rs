@@ -173,9 +173,8 @@ impl Health {
         let cursors = self.mesh.presence.cursors();
         let cursor = |peer: PeerId| cursors.get(&peer).copied();
         let (sizes, full) = (self.mesh.traffic.sizes(), self.full_peers());
-        let beside_hubs = self.mesh.presence.peers_beside_hubs();
-        let without_database =
-            self.mesh.presence.refused.without_database(|peer| cursors.contains_key(&peer));
+        let beside_hubs = self.log.read(|state| self.mesh.presence.peers_beside_hubs(state));
+        let without_database = self.log.read(|state| self.mesh.presence.without_database(state));
         let seen: Vec<(ForumId, bool)> = self.log.read(|state| {
             let replicas = self.fleet.policy.replicas_in(state);
             let copies = Wanted::new(state, replicas);
@@ -238,7 +237,7 @@ impl Health {
     async fn walk_files(&self) {
         loop {
             let connected = self.mesh.presence.cursors().into_keys().collect();
-            let beside_hubs = self.mesh.presence.peers_beside_hubs();
+            let beside_hubs = self.log.read(|state| self.mesh.presence.peers_beside_hubs(state));
             let locations = self.mesh.presence.everyone();
             let state = self.log.read(HubState::holders_only);
             let (peers, published, images) = self.log.read(|state| {

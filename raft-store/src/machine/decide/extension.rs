@@ -6,7 +6,7 @@ use super::{
     super::{evolve::Change, state::HubState},
     backup,
     decision::{Decided, Decision},
-    erasure, extras, moves, rewriting, secrets, subscribers,
+    erasure, extras, moves, peers, rewriting, secrets, subscribers,
 };
 
 pub(in super::super) fn decide(state: &HubState, command: Command) -> Decided {
@@ -30,6 +30,7 @@ pub(in super::super) fn decide(state: &HubState, command: Command) -> Decided {
         Command::EndLogin(login) => Ok(secrets::end_login(state, login)),
         Command::BeginRotation(_) => Ok(secrets::begin_rotation(state)),
         Command::Disclose(more) => Ok(secrets::disclose(state, more)),
+        Command::NotePeers(command) => Ok(peers::note_facts(state, &command.notes)),
         Command::Remind(command) => {
             let is_open = |forum| state.forum(forum).is_some();
             let reminders = state.reminders.after(command, is_open, state.sites.backups().verified_at_ms);

@@ -2,6 +2,7 @@
 
 use std::{ops::RangeInclusive, sync::Arc};
 
+use loop_atomjump::new_rows;
 use loop_proto::{
     import_file::ROWS_BYTES_MAX,
     v1::{self, RejectionCode, fact::Kind as FactKind},
@@ -13,6 +14,7 @@ use super::{
         command::{SetIdsApart, StoreRows, StoreSessions},
         evolve::Change,
         forum::{Access, Forum},
+        level,
         open_messages::Step,
         record::{FactsBody, Record, RecordBody},
         sessions::{self, Session},
@@ -64,6 +66,12 @@ pub(super) fn store_rows(state: &HubState, command: StoreRows) -> Decided {
     let is_restricted = rows.iter().any(|row| {
         matches!(row, FactKind::ForumStored(row) if row.access() == v1::ForumAccess::PublicAdminWriteOnly)
     });
+    let read_only = rows.iter().rev().find_map(|row| match row {
+        FactKind::ForumStored(row) if state.level >= level::SAFE_DEFAULTS => {
+            Some(new_rows::is_read_only(row))
+        }
+        _ => None,
+    });
     let epoch = forum.map(|forum| forum.epoch).unwrap_or_default();
     let facts = v1::Facts { facts: rows.into_iter().map(|row| v1::Fact { kind: Some(row) }).collect() };
     let body = FactsBody::with(epoch, &facts);
@@ -78,6 +86,9 @@ pub(super) fn store_rows(state: &HubState, command: StoreRows) -> Decided {
         owner: forum.access.owner.filter(|_| stored.is_empty()),
         claim: if stored.is_empty() { forum.access.claim } else { forum.access.claim.after_write(None) },
         is_writable: forum.access.is_writable && !is_restricted,
+        read_only: read_only
+            .filter(|_| is_restricted || !forum.access.is_writable)
+            .or(forum.access.read_only),
         ..forum.access.clone()
     };
     let changed = forum.map(|forum| (forum, access(forum))).filter(|(forum, access)| forum.access != *access);

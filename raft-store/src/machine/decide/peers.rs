@@ -202,3 +202,11 @@ pub(super) fn note_presence(state: &HubState, peers: Vec<(PeerId, bool)>) -> Dec
     let changes = changes.map(|(peer, connected)| Change::PresenceNoted { peer, connected }).collect();
     Decision::done(changes)
 }
+
+pub(super) fn note_facts(state: &HubState, notes: &[v1::PeerNote]) -> Decision {
+    let noted = |note: &v1::PeerNote| {
+        let known = state.peer(PeerId::new(note.peer_id)?)?;
+        Some(Change::PeerRegistered(Peer { facts: note.facts.unwrap_or_default(), ..known.clone() }))
+    };
+    Decision::done(notes.iter().filter_map(noted).collect())
+}

@@ -300,6 +300,7 @@ fn peer_frame(peer: &Peer) -> PeerFrame {
         keeps_outdated: peer.keeps_outdated,
         anchor_of: peer.anchor_of.map_or(0, HubId::get),
         is_entrusted: peer.is_entrusted,
+        facts: Some(peer.facts).filter(|facts| *facts != v1::PeerFacts::default()),
     }
 }
 
@@ -339,6 +340,7 @@ pub(super) fn forum_frame(forum: &Forum) -> ForumFrame {
         group_user: forum.access.group_user.unwrap_or(0),
         assisted: forum.access.is_assisted,
         writable: forum.access.is_writable,
+        read_only: forum.access.read_only,
         gap: forum.gap.as_deref().map(gap_frame),
         plain_with_recipient: forum.occupancy.forms.plain_with_recipient,
         plain_without_recipient: forum.occupancy.forms.plain_without_recipient,

@@ -285,6 +285,7 @@ fn read_peers(frames: &mut Reader<'_>, count: u64, peers: &mut Peers) -> Read<()
             keeps_outdated: frame.keeps_outdated,
             anchor_of: HubId::new(frame.anchor_of),
             is_entrusted: frame.is_entrusted,
+            facts: frame.facts.unwrap_or_default(),
         });
     }
     Ok(())
@@ -343,6 +344,7 @@ fn read_access(frame: ForumFrame) -> Access {
         group_user: (frame.group_user != 0).then_some(frame.group_user),
         is_assisted: frame.assisted,
         is_writable: frame.writable,
+        read_only: frame.read_only,
     }
 }
 

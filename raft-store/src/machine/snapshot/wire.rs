@@ -322,6 +322,8 @@ pub(super) struct PeerFrame {
     pub anchor_of: u64,
     #[prost(bool, tag = "16")]
     pub is_entrusted: bool,
+    #[prost(message, optional, tag = "17")]
+    pub facts: Option<v1::PeerFacts>,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -414,6 +416,8 @@ pub(super) struct ForumFrame {
     pub claim: u32,
     #[prost(uint32, tag = "32")]
     pub claimant: u32,
+    #[prost(bool, optional, tag = "33")]
+    pub read_only: Option<bool>,
 }
 
 #[derive(Clone, PartialEq, Message)]
