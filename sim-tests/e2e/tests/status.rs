@@ -163,6 +163,7 @@ async fn a_hub_repairs_its_snapshot_and_raises_no_alarm_for_a_short_stall() -> R
     assert_exit(&hub, "status", 5, "Do not stop the hub").await?;
     fs::remove_file(&folder)?;
     hub.done("check").await?;
+    wait_for_words(&hub, "all is well").await;
 
     signal(&hub, Signal::STOP)?;
     let resume = async {
