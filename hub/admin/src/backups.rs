@@ -19,16 +19,19 @@ impl Admin {
     pub async fn sessions(&self) -> Result<Option<Vec<v1::SessionRecord>>, AdminError> {
         let (mut sessions, mut portion) = (Vec::new(), 0);
         loop {
-            let ask = |mut hub: Client, request| async move { if_known(hub.list_sessions(request).await) };
-            let Some(page) = self.ask(v1::ListSessionsRequest { portion }, ask).await? else {
-                return Ok(None);
-            };
+            let Some(page) = self.sessions_from(portion).await? else { return Ok(None) };
             sessions.extend(page.sessions);
             portion = page.next_portion;
             if portion == 0 {
                 return Ok(Some(sessions));
             }
         }
+    }
+
+    /// Returns one page of those sessions. The first begins with portion 0.
+    pub async fn sessions_from(&self, portion: u32) -> Result<Option<v1::ListSessionsReply>, AdminError> {
+        let ask = |mut hub: Client, request| async move { if_known(hub.list_sessions(request).await) };
+        self.ask(v1::ListSessionsRequest { portion }, ask).await
     }
 
     /// What was deleted and erased. A hub of an earlier release lists nothing.

@@ -280,25 +280,30 @@ impl Admin {
     pub async fn site_entries(&self) -> Result<Vec<v1::SiteEntries>, AdminError> {
         let mut pieces: Vec<v1::SiteEntries> = Vec::new();
         loop {
-            let request = v1::ListSiteEntriesRequest {
-                after: pieces.last().and_then(|piece| piece.entries.last().cloned()),
-                knows_confinement: true,
-                level: SITES_LEVEL,
-            };
-            let ask = |mut hub: Client, request| async move {
-                match hub.list_site_entries(request).await {
-                    // A hub that does not know sites is in a group without any.
-                    Err(status) if status.code() == tonic::Code::Unimplemented => {
-                        Ok(tonic::Response::new(Default::default()))
-                    }
-                    listed => listed,
-                }
-            };
-            match self.ask(request, ask).await? {
+            let after = pieces.last().and_then(|piece| piece.entries.last().cloned());
+            match self.site_entries_after(after).await? {
                 piece if piece.entries.is_empty() => return Ok(pieces),
                 piece => pieces.push(piece),
             }
         }
+    }
+
+    /// Returns the piece of that table which follows an entry. It is empty at the end.
+    pub async fn site_entries_after(
+        &self,
+        after: Option<v1::SiteEntry>,
+    ) -> Result<v1::SiteEntries, AdminError> {
+        let request = v1::ListSiteEntriesRequest { after, knows_confinement: true, level: SITES_LEVEL };
+        let ask = |mut hub: Client, request| async move {
+            match hub.list_site_entries(request).await {
+                // A hub that does not know sites is in a group without any.
+                Err(status) if status.code() == tonic::Code::Unimplemented => {
+                    Ok(tonic::Response::new(Default::default()))
+                }
+                listed => listed,
+            }
+        };
+        self.ask(request, ask).await
     }
 
     /// All accounts and forums, with what only hubs know of them: whose forums are, and what passwords are compared with.

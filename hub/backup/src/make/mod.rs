@@ -5,6 +5,7 @@
 
 pub mod files;
 mod locks;
+mod people;
 pub mod report;
 pub mod room;
 
@@ -23,25 +24,21 @@ use loop_admin::{Admin, AdminError, CopyForm};
 use loop_atomjump::encryption::MessageKey;
 use loop_net::private_file;
 use loop_peer::{backend::embedded::decrypt_checkpoint_file, message_keys};
-use loop_proto::{
-    import_file::{ImportWriter, PEOPLE},
-    sites::Scope,
-    v1::site_entry::Value,
-    v1::{self, import_part::Kind as Part},
-};
+use loop_proto::{import_file::PEOPLE, v1};
 use prost::Message;
 use sha2::{Digest, Sha256};
 use tokio::{task::spawn_blocking, time::sleep};
 
 use self::{
     files::FileBackup,
+    people::{SavedSites, save_sessions, tombstones_file, write_people},
     report::{BackupReport, Missing},
 };
 use crate::{
     folder::{
-        CONTENTS, DETAILS, Kept, NextIds, Previous, SESSIONS, SUMS, TOMBSTONES, Verification, index::INDEX,
+        CONTENTS, DETAILS, Kept, NextIds, Previous, SESSIONS, SUMS, TOMBSTONES, Verification, hash_of,
+        index::INDEX,
     },
-    import::batch::Batch,
     progress::Progress,
 };
 
@@ -96,14 +93,16 @@ impl NewBackup<'_> {
         // The secrets may have been rotated meanwhile.
         let key = message_key(admin).await?;
         // After the copies: no forum is without a password or an image that it got meanwhile, and no number in them is above these.
-        let sites = patiently(async || admin.site_entries().await).await?;
+        let sites = SavedSites::fetch(admin, self.dir).await?;
         let (accounts, forums) = patiently(async || admin.for_backup().await).await?;
+        report.accounts = accounts.len();
+        write_people(self.dir, accounts, &forums, sites).map_err(|error| unwritable(self.dir, &error))?;
         self.drop_closed(&mut report, &forums);
         let details = patiently(async || admin.details().await).await?.unwrap_or_default();
         locks::set(self.dir, &mut report.forums, &forums, &details)
             .map_err(|error| unwritable(self.dir, &error))?;
         // After the accounts, so that no session is from before its account's password.
-        let sessions = patiently(async || admin.sessions().await).await?;
+        report.sessions = save_sessions(admin, self.dir).await?;
         let tombstones = patiently(async || admin.tombstones().await).await?;
         let bounds = patiently(async || admin.bounds().await).await?.into_iter();
         report.bounds = bounds
@@ -126,21 +125,13 @@ impl NewBackup<'_> {
         let files = FileBackup { dir: self.dir, previous: previous.as_ref(), progress: self.progress };
         let (files, index, sums) =
             files.save(admin, entries).await.map_err(|error| unwritable(self.dir, &error))?;
-        (report.group, report.accounts, report.files) = (group, accounts.len(), files);
+        report.group = group;
+        report.files = files;
         report.previous = previous.map(|previous| previous.dir.display().to_string());
-        report.sessions = sessions.as_ref().map(Vec::len);
         report.note_lacks();
-        let concluded = people(accounts, forums, sites).and_then(|people| {
-            let sessions = visitors(sessions.unwrap_or_default())?;
-            let tombstones = file_of(tombstones.into_iter().map(Part::Tombstones))?;
+        let concluded = tombstones_file(tombstones).and_then(|tombstones| {
             let details = details.encode_to_vec();
-            let files = [
-                (SESSIONS, &sessions[..]),
-                (TOMBSTONES, &tombstones),
-                (DETAILS, &details),
-                (PEOPLE, &people),
-                (INDEX, &index),
-            ];
+            let files = [(TOMBSTONES, &tombstones[..]), (DETAILS, &details), (INDEX, &index)];
             let key = key.as_ref().map(message_keys::line);
             let key_file = key.as_ref().map(|line| (message_keys::FILE, line.as_bytes()));
             self.conclude(&report, key_file.into_iter().chain(files).collect(), sums)
@@ -306,6 +297,9 @@ impl NewBackup<'_> {
     fn conclude(&self, report: &BackupReport, files: Vec<(&str, &[u8])>, mut sums: String) -> io::Result<()> {
         let contents = serde_json::to_string_pretty(report)? + "\n";
         sums.extend(report.forums.iter().map(|kept| format!("{}  {}\n", kept.sha256, kept.file)));
+        for name in [SESSIONS, PEOPLE] {
+            sums.push_str(&format!("{}  {name}\n", hash_of(&self.dir.join(name))?));
+        }
         for (name, content) in files.into_iter().chain([(CONTENTS, contents.as_bytes())]) {
             private_file::replace(&self.dir.join(name), content)?;
             sums.push_str(&format!("{}  {name}\n", HEXLOWER.encode(&Sha256::digest(content)[..])));
@@ -366,66 +360,6 @@ async fn patiently<T>(ask: impl AsyncFn() -> Result<T, AdminError>) -> Result<T,
         }
     }
     ask().await
-}
-
-/// What only hubs know of people, as the pieces by which they get it back.
-fn people(
-    accounts: Vec<v1::AccountInfo>,
-    forums: Vec<v1::ForumInfo>,
-    sites: Vec<v1::SiteEntries>,
-) -> io::Result<Vec<u8>> {
-    let mut parts = ImportWriter::new(Vec::new())?;
-    let mut add = |part| parts.part(&v1::ImportPart { kind: Some(part) });
-    let is_confined = |entry: &v1::SiteEntry| match &entry.value {
-        Some(Value::Confinement(record)) => record.confined && entry.scope != Scope::GROUP.0[..],
-        // An earlier release would restore it as a public chat.
-        Some(Value::Site(site)) => site.desk,
-        _ => false,
-    };
-    if sites.iter().flat_map(|sites| &sites.entries).any(is_confined) {
-        add(Part::HasConfined(true))?;
-    }
-    for account in accounts {
-        let v1::AccountInfo { user_id, email, password_hash, confirmed, name, opened_at_ms, .. } = account;
-        add(Part::Account(v1::ImportAccount {
-            user_id,
-            email,
-            password_hash,
-            confirmed,
-            name,
-            opened_at_ms,
-        }))?;
-    }
-    for forum in forums {
-        let Some(v1::ForumPeople { owner, has_password, password_hash, .. }) = forum.people else { continue };
-        if owner == 0 && !has_password {
-            continue;
-        }
-        let password_hash = has_password.then_some(password_hash);
-        let row = Some(v1::ForumStored { password_hash, ..Default::default() });
-        add(Part::Forum(v1::ImportForum { key: forum.key, row }))?;
-        if owner > 0 {
-            add(Part::Owner(owner))?;
-        }
-    }
-    sites.into_iter().try_for_each(|sites| add(Part::Sites(sites)).map(drop))?;
-    parts.end()
-}
-
-/// The sessions, as the pieces by which hubs get them back.
-fn visitors(sessions: Vec<v1::SessionRecord>) -> io::Result<Vec<u8>> {
-    let mut batch = Batch::default();
-    let mut full: Vec<_> = sessions.into_iter().filter_map(|session| batch.add(session)).collect();
-    full.extend(batch.take());
-    file_of(full.into_iter().map(|sessions| Part::Visitors(v1::StoreSessions { sessions })))
-}
-
-fn file_of(parts: impl Iterator<Item = Part>) -> io::Result<Vec<u8>> {
-    let mut file = ImportWriter::new(Vec::new())?;
-    for part in parts {
-        file.part(&v1::ImportPart { kind: Some(part) })?;
-    }
-    file.end()
 }
 
 /// A folder of the operator's own. What is in one already is not to be mixed with this.
