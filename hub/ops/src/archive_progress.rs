@@ -1,10 +1,6 @@
 //! How far the leader has come with each peer's copy of the archive. Other hubs know only what it notes of that in the log.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::atomic::AtomicU64,
-    time::Duration,
-};
+use std::{collections::BTreeMap, sync::atomic::AtomicU64, time::Duration};
 
 use loop_hub_consensus::duties::{Duty, RunsOn};
 use loop_proto::{
@@ -110,8 +106,6 @@ pub struct ArchiveProgress {
     pub awaited_index: AtomicU64,
     /// Every hub knows this of the connected peers.
     pub newer_data: Mutex<BTreeMap<PeerId, NewerData>>,
-    /// These peers have set an archive aside that a former recovery key may open. A peer stays listed while it is offline.
-    pub set_aside_under_former_key: Mutex<BTreeSet<PeerId>>,
 }
 
 impl ArchiveProgress {

@@ -15,7 +15,7 @@ use std::{
 
 use loop_hub_placement::space::Space;
 use loop_proto::{ids::PeerId, v1};
-use loop_raft_store::machine::HubState;
+use loop_raft_store::machine::{HubState, Peer};
 use parking_lot::Mutex;
 use tokio::{sync::watch, time::Instant};
 
@@ -155,6 +155,8 @@ pub struct Presence {
     /// The machines that this hub and its peers run on.
     #[doc(hidden)]
     pub machines: super::machines::Machines,
+    /// This says whether each peer has set an archive aside that a former recovery key may open, as far as this hub has looked.
+    pub former_archives: Mutex<BTreeMap<PeerId, bool>>,
     /// The copies that show what a recovery has lost.
     pub(crate) witnesses: super::witnesses::Witnesses,
 }
@@ -417,6 +419,13 @@ impl Presence {
         ids.sort_unstable();
         ids.dedup();
         ids.into_iter().filter_map(|peer| Some((peer, inner.find(peer)?))).collect()
+    }
+
+    /// Returns the peers that have set an archive aside that a former recovery key may open, also those that are away.
+    pub fn with_former_archive(&self, state: &HubState) -> BTreeSet<PeerId> {
+        let seen = self.former_archives.lock();
+        let has_one = |peer: &&Peer| peer.facts.has_former_archive || seen.get(&peer.id) == Some(&true);
+        state.peers().filter(has_one).map(|peer| peer.id).collect()
     }
 
     /// Returns the absent peers that have told any hub that their database is gone.

@@ -63,6 +63,7 @@ struct Sighting {
     is_beside_hub: Option<bool>,
     lacks_database: bool,
     pauses_until_ms: Option<u64>,
+    has_former_archive: Option<bool>,
 }
 
 impl Sighting {
@@ -73,6 +74,7 @@ impl Sighting {
             is_beside_hub: is_beside_hub.unwrap_or(peer.facts.is_beside_hub),
             lacks_database: self.lacks_database,
             pauses_until_ms: self.pauses_until_ms.unwrap_or(peer.facts.pauses_until_ms),
+            has_former_archive: self.has_former_archive.unwrap_or(peer.facts.has_former_archive),
         }
     }
 }
@@ -90,6 +92,7 @@ fn sightings(mesh: &Mesh) -> Vec<(PeerId, Sighting)> {
             is_beside_hub: (is_beside_hub || knows_all_machines).then_some(is_beside_hub),
             lacks_database: false,
             pauses_until_ms: connection.status().map(|status| status.pauses_until_ms),
+            has_former_archive: presence.former_archives.lock().get(&connection.peer).copied(),
         };
         sightings.push((connection.peer, sighting));
     }
@@ -137,13 +140,14 @@ mod tests {
         snapshot::decode(&snapshot::encode(&world.state)).unwrap()
     }
 
-    /// Returns the peers beside the hub, those without a database, and those near their limit of traffic.
-    fn known_after_restart(state: &HubState) -> [Vec<u32>; 3] {
+    /// Returns the peers beside the hub, those without a database, those near their limit of traffic, and those with a former archive.
+    fn known_after_restart(state: &HubState) -> [Vec<u32>; 4] {
         let presence = lone_mesh().presence;
         [
             presence.peers_beside_hubs(state).into_iter().map(PeerId::get).collect(),
             presence.without_database(state).into_iter().map(PeerId::get).collect(),
             presence.near_traffic_limit(state, 1).into_iter().map(PeerId::get).collect(),
+            presence.with_former_archive(state).into_iter().map(PeerId::get).collect(),
         ]
     }
 
@@ -157,19 +161,21 @@ mod tests {
         connect(&mesh, 3, |_| None);
         let status = v1::PeerStatus { pauses_until_ms: 9, ..Default::default() };
         mesh.presence.here(peer(3)).unwrap().on_status(status);
+        mesh.presence.former_archives.lock().insert(peer(3), true);
         assert_eq!(changes(&world.state, &sightings(&mesh)), [], "older hubs do not know the command");
 
         world.apply(v1::command::Body::RaiseLevel(v1::RaiseLevel { level: level::KNOWN }));
-        assert_eq!(known_after_restart(&record(&mut world, &mesh)), [[1], [2], [3]]);
+        assert_eq!(known_after_restart(&record(&mut world, &mesh)), [[1], [2], [3], [3]]);
 
         let mesh = lone_mesh();
         mesh.presence.machines.set_own(11);
-        assert_eq!(known_after_restart(&record(&mut world, &mesh)), [[1], [2], [3]]);
+        assert_eq!(known_after_restart(&record(&mut world, &mesh)), [[1], [2], [3], [3]]);
         for id in 1..=3 {
             mesh.presence.machines.note(peer(id), Some(22), false);
+            mesh.presence.former_archives.lock().insert(peer(id), false);
             connect(&mesh, id, |_| None);
             mesh.presence.here(peer(id)).unwrap().on_status(v1::PeerStatus::default());
         }
-        assert_eq!(known_after_restart(&record(&mut world, &mesh)), [[0; 0]; 3]);
+        assert_eq!(known_after_restart(&record(&mut world, &mesh)), [[0; 0]; 4]);
     }
 }

@@ -19,7 +19,7 @@ pub(super) async fn rotate(cx: &AdminContext, request: v1::RotateRequest) -> Res
     require_moves(cx).await?;
     let scope = request.scope.unwrap_or_default();
     let mut effects = cx.log.read(|state| state.rotation_effects(scope));
-    let keepers = cx.health.archive.set_aside_under_former_key.lock().clone();
+    let keepers = cx.log.read(|state| cx.mesh.presence.with_former_archive(state));
     effects.peers_with_archive_set_aside = keepers.into_iter().map(|peer| peer.get()).collect();
     if request.dry_run {
         return Ok(effects);

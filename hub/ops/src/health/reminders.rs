@@ -19,7 +19,7 @@ impl Health {
         report.add(self.log.read(unreadable_messages));
         report.add(self.log.read(unfinished_rotation));
         report.add(self.log.read(former_archives));
-        let keepers = self.archive.set_aside_under_former_key.lock().clone();
+        let keepers = self.log.read(|state| self.mesh.presence.with_former_archive(state));
         report.add(self.log.read(|state| archives_set_aside(state, &keepers)));
         report.note(self.log.read(backup_without_key));
         report.note(self.new_server());

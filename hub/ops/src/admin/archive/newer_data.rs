@@ -43,7 +43,10 @@ pub fn watch_newer_data(cx: AdminContext) -> BoxFuture<'static, ()> {
                 let status = cx.mesh.presence.find(*peer).and_then(|at| at.status());
                 status.is_some_and(|status| status.leftovers().all(|kind| kind != v1::Leftover::Forgotten))
             };
-            cx.health.archive.set_aside_under_former_key.lock().retain(|peer| !has_discarded(peer));
+            let keepers = cx.log.read(|state| cx.mesh.presence.with_former_archive(state));
+            for peer in keepers.into_iter().filter(has_discarded) {
+                cx.mesh.presence.former_archives.lock().insert(peer, false);
+            }
             for peer in peers {
                 watchers
                     .entry(peer)
@@ -146,12 +149,7 @@ impl Folder {
     }
 
     fn note_former_key(&self, has_former_key: bool) {
-        let mut peers = self.cx.health.archive.set_aside_under_former_key.lock();
-        if has_former_key {
-            peers.insert(self.link.peer);
-        } else {
-            peers.remove(&self.link.peer);
-        }
+        self.cx.mesh.presence.former_archives.lock().insert(self.link.peer, has_former_key);
     }
 
     fn is_newer(&self, head: &v1::ArchiveHead) -> bool {
