@@ -56,6 +56,11 @@ const SECRET: &[&str] = &[
     "AddFormerKeys",
     "ReplaceHubSecretsRequest",
     "SecretsOffer",
+    ".loop.p2p.v1.Configuration",
+    "ClusterOption",
+    "StartOptions",
+    "ConfigureRequest",
+    "OptionChange",
 ];
 
 /// Methods that a released service has gained. They get a default body, so that its implementations still compile.
@@ -108,6 +113,8 @@ const INTERNAL_METHODS: &[&str] = &[
     "find_images",
     "adopt_found_images",
     "switch_plugin_texts",
+    "configure",
+    "send_test_mail",
     "rotate",
     "replace_hub_secrets",
     "offer_secrets",
@@ -247,7 +254,7 @@ fn with_json(mut generator: Builder, descriptors: &FileDescriptorSet) -> Builder
         let path = format!(".loop.p2p.v1.{}", message.name());
         generator = generator.type_attribute(path, "#[derive(serde::Serialize)]");
     }
-    generator
+    generator.type_attribute(".loop.p2p.v1.OptionInForce", "#[derive(serde::Serialize)]")
 }
 
 fn hide_internal(generator: Builder) -> Builder {
@@ -278,6 +285,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "secrets",
         "integrity",
         "clock",
+        "configuration",
         "join",
         "logins",
         "log",

@@ -362,6 +362,7 @@ fn read(
     }
     let stored = stored?;
     let is_self_contained = stored.is_some();
+    let typed = options.released.clone();
     options = options.or(stored.unwrap_or_default());
     let available_mib = MemoryBudget::default_mib();
     // Not an error, because the file may have been printed on a larger machine.
@@ -386,7 +387,14 @@ fn read(
         );
     }
     let config = HubConfig::from_all_options(options)?;
-    Ok(HubConfig { connections, is_self_contained, memory: config.memory.growing_to(asked_mib), ..config })
+    let start_options = config.start_options.with_typed(&typed);
+    Ok(HubConfig {
+        connections,
+        start_options,
+        is_self_contained,
+        memory: config.memory.growing_to(asked_mib),
+        ..config
+    })
 }
 
 /// Adds the proxy that `HTTPS_PROXY` names. A hub with a proxy that it cannot use starts all the same, as released ones do.

@@ -9,12 +9,12 @@ use crate::config::HubConfig;
 /// What this hub's operator has chosen.
 pub fn policy(config: &HubConfig) -> Policy {
     Policy {
-        replicas: config.replicas,
-        replicas_max: config.replicas_max,
-        grace_ms: millis(config.peer_grace),
-        probation_ms: millis(config.peer_probation),
-        copy_grace_ms: millis(config.copy_grace),
-        private_forums: config.private_forums.clone(),
+        replicas: config.placement.replicas,
+        replicas_max: config.placement.replicas_max,
+        grace_ms: millis(config.placement.peer_grace),
+        probation_ms: millis(config.placement.peer_probation),
+        copy_grace_ms: millis(config.placement.copy_grace),
+        private_forums: config.placement.private_forums.clone(),
         plugin_peers: config.scripts.plugin_peers.clone(),
         ..Policy::default()
     }

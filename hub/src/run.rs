@@ -6,10 +6,13 @@ mod anchor;
 mod anchor_repair;
 mod backups;
 mod beside;
+mod cluster_config;
 mod device_papers;
 mod following;
+mod live_config;
 mod memory;
 mod mounts;
+mod option_rules;
 mod own_files;
 mod parts;
 mod people;
@@ -39,7 +42,7 @@ use loop_hub_ops::{
 use loop_net::{group_secret::RequireSecret, io::Acceptor, tls::Https};
 use loop_proto::v1;
 use loop_raft_store::log_store::Sink;
-use loop_realtime::{Door, OpenTo, keep_classic_link};
+use loop_realtime::{Door, keep_classic_link};
 use metrics_exporter_prometheus::PrometheusHandle;
 use tokio::{
     task::{JoinError, JoinHandle},
@@ -168,9 +171,7 @@ async fn live(
     if let Some(projection) = &hub.projection {
         projection.ended(DRAIN_WITHIN).await;
     }
-    if let Some(mailer) = &hub.people.mailer {
-        mailer.ended(DRAIN_WITHIN).await;
-    }
+    hub.people.mail.ended(DRAIN_WITHIN).await;
     duties.into_iter().for_each(|task| task.abort());
     if let Err(error) = hub.raft.shutdown().await {
         tracing::warn!(%error, "Raft did not end cleanly");
@@ -267,9 +268,10 @@ impl Parts {
         if self.mesh.realtime.storms().is_some() {
             duties.push(spawn(self.mesh.realtime.clone().storm(self.shutdown.clone())));
         }
-        duties.extend(self.people.mailer.clone().map(|mailer| spawn(mailer.run())));
-        let (io, base_url) = (self.env.plain().clone(), self.config.public_url());
-        duties.push(spawn(loop_hub_chat::webhooks::run(self.sites().0, self.raft.clone(), io, base_url)));
+        duties.push(spawn(self.cluster_config.clone().run(self.raft.clone())));
+        duties.push(spawn(self.people.mail.clone().run()));
+        let io = self.env.plain().clone();
+        duties.push(spawn(loop_hub_chat::webhooks::run(self.sites().0, self.raft.clone(), io)));
         let key = self.env.tls().map(|tls| tls.key());
         duties.extend(
             key.map(|key| spawn(tls::keep_join_string(self.config.clone(), self.mesh.group.clone(), key))),
@@ -347,21 +349,15 @@ impl Parts {
     }
 
     fn realtime_admission(&self) -> RealtimeAdmission {
-        let (state, limits) = (self.log.state().clone(), self.limits.clone());
-        let realtime = &self.config.realtime;
-        let by_default = if realtime.storm || !realtime.servers.is_empty() {
-            OpenTo::Anybody
-        } else if self.config.is_public() {
-            OpenTo::Nobody
-        } else {
-            OpenTo::ThisMachine
-        };
-        RealtimeAdmission { choice: self.config.realtime_choice(), by_default, state, limits }
+        RealtimeAdmission {
+            rule: self.live.realtime.clone(),
+            state: self.log.state().clone(),
+            limits: self.limits.clone(),
+        }
     }
 
     fn enrolment(&self) -> Enrolment {
-        let (hub_addr, shared_options) =
-            (self.config.own_node().hub_addr, self.config.shared_options.clone());
+        let (hub_addr, shared_options) = (self.config.own_node().hub_addr, self.live.shared_options.clone());
         Enrolment { log: self.log.clone(), hub_addr, shared_options }
     }
 
@@ -405,8 +401,11 @@ impl Parts {
 
     /// Serves servers of node-multi-server-chat that belong to the mesh. Each has a few connections.
     fn serve_classic(&self, acceptor: Box<dyn Acceptor>) -> Serving {
-        let door =
-            Arc::new(RealtimeDoor { door: Door::for_servers(self.mesh.realtime.clone()), counts: false });
+        let door = Arc::new(RealtimeDoor {
+            door: Door::for_servers(self.mesh.realtime.clone()),
+            counts: false,
+            rule: self.live.realtime.clone(),
+        });
         let addresses = self.config.realtime.servers.iter().map(|server| server.at.ip()).collect();
         serving(self.port(acceptor, self.config.connections.hubs).serve_classic(door, addresses))
     }
@@ -449,16 +448,14 @@ impl Parts {
             lasting_max: lasting_max(connections_max),
             trusted_proxies: self.config.trusted_proxies.clone(),
             static_dir: self.config.static_dir.clone(),
-            payment_url: self.config.scripts.payment_url.clone(),
-            plugins: !self.config.scripts.plugin_peers.is_empty(),
-            mails: self.config.scripts.mail.is_some(),
+            offers: self.live.offers.clone(),
             drain_timeout: DRAIN_WITHIN,
             hsts: self.config.https.hsts,
-            is_public: self.config.is_public(),
             ..usual
         };
         let mounts = mounts::mounts(
             &self.config,
+            &self.live,
             &self.devices,
             &self.mesh.door,
             self.assist.as_ref(),

@@ -48,18 +48,12 @@ pub fn open(config: &HubConfig, given: &AllOptions, key: GroupKey, restart: Canc
         // A hub on a full disk still starts, and tries again the next time.
         let _ = files.note_hash(if has_new_token { "unknown" } else { &files.token_hash });
     }
-    let others =
-        [("--join-token", config.join_token.is_some()), ("--smtp-url", config.scripts.mail.is_some())];
     OwnSecrets {
         shared: replaceable(config, given, awaited_hubs),
         key: key.to_string(),
         former_key: former.map(|secret| Authority::of(secret).key().to_string()),
         accepts_former: config.group_secret_old.is_some(),
-        other_secrets: others
-            .into_iter()
-            .filter(|(_, is_set)| *is_set)
-            .map(|(name, _)| name.to_owned())
-            .collect(),
+        other_secrets: config.join_token.iter().map(|_| "--join-token".to_owned()).collect(),
         has_stale_codes: AtomicBool::new(has_new_token),
         store: Box::new(files),
         is_restarting: false.into(),

@@ -44,7 +44,7 @@ impl Command {
             Self::ChangeSiteWithExtras(change) if limits_new_forums(change.extras.as_ref()) => {
                 SAFE_DEFAULTS_LEVEL.into()
             }
-            Self::NotePeers(_) => SAFE_DEFAULTS_LEVEL.into(),
+            Self::NotePeers(_) | Self::Configure(_) => SAFE_DEFAULTS_LEVEL.into(),
             Self::Remind(_) => REMINDERS_LEVEL.into(),
             Self::RestoreDetails(_)
             | Self::AdoptImages(_)

@@ -3,6 +3,7 @@
 
 mod admin;
 mod backups;
+mod configuration;
 mod copies;
 mod error;
 mod forums;

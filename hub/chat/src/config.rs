@@ -93,7 +93,7 @@ pub struct MailServer {
 }
 
 /// How hubs send mail.
-#[derive(Clone)]
+#[derive(Clone, PartialEq, Eq)]
 pub struct MailConfig {
     /// By whom.
     pub server: MailServer,

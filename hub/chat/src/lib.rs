@@ -15,6 +15,7 @@ pub mod mail;
 mod outbox;
 mod push;
 pub mod screening;
+pub mod settings;
 pub mod sites;
 #[cfg(test)]
 mod test_site;

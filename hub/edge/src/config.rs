@@ -2,7 +2,7 @@
 
 use std::{path::PathBuf, time::Duration};
 
-use loop_net::proxies::TrustedProxies;
+use loop_net::{live::Live, proxies::TrustedProxies};
 
 /// How the HTTP edge behaves. All fields have a sensible value in [`HttpConfig::default`].
 #[derive(Clone, Debug)]
@@ -62,6 +62,16 @@ pub struct HttpConfig {
     pub static_cache_bytes_max: usize,
     /// Time for a published file that is not in memory. A volunteer's line may take seconds for the largest.
     pub content_within: Duration,
+    /// What the cluster's configuration decides.
+    pub offers: Live<Offers>,
+    /// The forum the front page shows.
+    pub demo_forum: String,
+}
+
+/// The part of the edge's behaviour that can change while the hub runs.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[allow(clippy::struct_excessive_bools)] // Each follows from an option of its own.
+pub struct Offers {
     /// Where somebody is led who wants to pay; unset: nowhere.
     pub payment_url: Option<String>,
     /// Whether scripts of AtomJump's plugins may be asked of volunteers' own servers. Else there are none.
@@ -70,8 +80,6 @@ pub struct HttpConfig {
     pub mails: bool,
     /// Whether other machines are meant to reach this port. No client counts as local then.
     pub is_public: bool,
-    /// The forum the front page shows.
-    pub demo_forum: String,
 }
 
 impl Default for HttpConfig {
@@ -103,10 +111,7 @@ impl Default for HttpConfig {
             static_file_bytes_max: 8 * 1024 * 1024,
             static_cache_bytes_max: 64 * 1024 * 1024,
             content_within: Duration::from_secs(20),
-            payment_url: None,
-            plugins: false,
-            mails: false,
-            is_public: false,
+            offers: Offers::default().into(),
             demo_forum: loop_proto::sites::FRONT_PAGE_FORUM.to_owned(),
         }
     }

@@ -56,7 +56,7 @@ mod watching;
 
 pub use answer_body::AnswerBody;
 pub use assets::prepare_assets;
-pub use config::HttpConfig;
+pub use config::{HttpConfig, Offers};
 pub use dashboard::{Dashboard, Desk, NoOperator};
 pub use dates::header as date_header;
 pub use environment::Environment;

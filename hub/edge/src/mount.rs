@@ -18,6 +18,11 @@ pub const DEVICES: &str = "/devices";
 
 /// Answers requests at one path. Implemented by the hub.
 pub trait Mount: Send + Sync + 'static {
+    /// Returns whether the path exists at present.
+    fn is_on(&self) -> bool {
+        true
+    }
+
     /// Whether somebody from this address may ask now. Else the request is not handed over.
     fn admits(&self, _from: IpAddr) -> Result<(), CallError> {
         Ok(())
@@ -84,6 +89,10 @@ impl Mounts {
             _ if route::is_realtime(path) => (&self.realtime, route::label(route::Route::Realtime)),
             _ => return None,
         };
-        Some((mount.as_deref()?, label))
+        Some((mount.as_deref().filter(|mount| mount.is_on())?, label))
+    }
+
+    pub(crate) fn has_realtime(&self) -> bool {
+        self.realtime.as_ref().is_some_and(|mount| mount.is_on())
     }
 }

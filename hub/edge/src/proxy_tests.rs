@@ -2,7 +2,10 @@
 
 use loop_net::callers::CameFrom;
 
-use crate::shim::{self, Refusal, Rules};
+use crate::{
+    config::Offers,
+    shim::{self, Refusal, Rules},
+};
 
 const PROXY: &str = "10.0.0.1:5000";
 
@@ -14,7 +17,11 @@ fn seen(connected: &str, lines: &[&str]) -> Result<String, Refusal> {
         request = request.header(name, value);
     }
     let (parts, ()) = request.extension(CameFrom(connected.parse().unwrap())).body(()).unwrap().into_parts();
-    let rules = Rules { url_bytes_max: 1024, trusted_proxies: "10.0.0.0/24".parse().unwrap(), pays: false };
+    let rules = Rules {
+        url_bytes_max: 1024,
+        trusted_proxies: "10.0.0.0/24".parse().unwrap(),
+        offers: Offers::default().into(),
+    };
     shim::head(&parts, &rules).map(|head| format!("{} {}", head.base_url, head.from))
 }
 

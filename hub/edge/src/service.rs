@@ -88,7 +88,7 @@ impl Edge {
         let rules = Rules {
             url_bytes_max: config.url_bytes_max,
             trusted_proxies: config.trusted_proxies.clone(),
-            pays: config.payment_url.is_some(),
+            offers: config.offers.clone(),
         };
         let refusals = env.refusals();
         let statics = Statics::new(&config, gateway.clone(), mounts.assist.is_some(), refusals.clone())?;
@@ -121,7 +121,7 @@ impl Edge {
     pub async fn answer(&self, mut request: Request<Incoming>) -> Answer {
         let began = Instant::now();
         let _held = self.answers.begin();
-        if !self.config.is_public && forwarded::is_from_this_machine(&request) {
+        if !self.config.offers.is_public && forwarded::is_from_this_machine(&request) {
             request.extensions_mut().insert(FromThisMachine);
         }
         let is_of_page = programs::web::is_call(&request);
@@ -212,7 +212,7 @@ impl Edge {
             Ok(head) => head,
             Err(refusal) => return simple(answer::refused(refusal), "refused", Some(body)),
         };
-        if self.config.mails && mail_links::is_one(head.route, parts) {
+        if self.config.offers.mails && mail_links::is_one(head.route, parts) {
             return self.follow(parts, &head, body).await;
         }
         let (label, hubs) = (route::label(head.route), || self.gateway.hub_http_addrs());
@@ -223,7 +223,7 @@ impl Edge {
             Route::Unread => self.unread(parts, &head).await,
             Route::Revise => return self.revise(parts, &head, body).await,
             Route::Upload => return self.upload(parts, &head, body).await,
-            Route::Plugin if self.config.plugins => return self.plugin(parts, &head, body).await,
+            Route::Plugin if self.config.offers.plugins => return self.plugin(parts, &head, body).await,
             Route::ImageExists => uploads::exists(parts),
             Route::MissingImage => uploads::missing(),
             Route::File => self.file_or_invitation(parts, &head).await,
@@ -239,15 +239,15 @@ impl Edge {
             Route::Hubs => pages::hubs(&head.base_url, &hubs()),
             Route::AssistNames if self.mounts.assist.is_some() => self.names(parts, &head).await,
             Route::AssistSavings => self.savings(parts),
-            Route::RealtimePage if self.mounts.realtime.is_some() => pages::realtime(&head.base_url, &hubs()),
-            Route::MultiPage if self.mounts.realtime.is_some() => pages::multi(hubs().len()),
+            Route::RealtimePage if self.mounts.has_realtime() => pages::realtime(&head.base_url, &hubs()),
+            Route::MultiPage if self.mounts.has_realtime() => pages::multi(hubs().len()),
             Route::RealtimePage | Route::MultiPage => answer::no_such_script(),
             Route::Running => pages::running(&head.base_url, self.env.unix_seconds()),
             Route::InitSessions => self.init_sessions(parts),
             Route::CheckStatus => self.check_status(),
             Route::Feedback => answer::redirect("index.php"),
             Route::TypingCron => answer::with_body(StatusCode::OK, answer::HTML, ""),
-            Route::Payment => payment::answer(self.config.payment_url.as_deref(), shim::query(parts)),
+            Route::Payment => payment::answer(self.config.offers.payment_url.as_deref(), shim::query(parts)),
             Route::Health => answer::sentence(StatusCode::OK, "alive"),
             Route::Ready => readiness::status(&self.gateway.health()),
             Route::Link => answer::sends_no_mail(),

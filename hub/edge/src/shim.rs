@@ -24,7 +24,7 @@ use http::{HeaderMap, Method, request::Parts};
 use loop_atomjump::{
     CHECKSUM, FieldError, check_fields, is_read_of_writes, is_robot, message_id, says_nothing,
 };
-use loop_net::{callers::FromThisMachine, proxies::TrustedProxies};
+use loop_net::{callers::FromThisMachine, live::Live, proxies::TrustedProxies};
 use loop_proto::{
     ids::ForumKey,
     php_params::{self, Limits, Params, TooMuch},
@@ -34,6 +34,7 @@ use loop_proto::{
 
 use super::{
     base_url::{self, BadHost},
+    config::Offers,
     environment::Environment,
     jsonp::{BadCallback, Callback},
     request_id::{self, Commit},
@@ -59,8 +60,8 @@ pub struct Rules {
     pub url_bytes_max: usize,
     /// By whom `X-Forwarded-*` and `Forwarded` count.
     pub trusted_proxies: TrustedProxies,
-    /// Whether there is a payment page to lead to.
-    pub pays: bool,
+    /// This says whether there is a payment page to lead to.
+    pub offers: Live<Offers>,
 }
 
 /// A request as far as the path and headers tell, before its body is read.
@@ -195,7 +196,14 @@ pub fn head<'a>(parts: &'a Parts, rules: &Rules) -> Result<Head<'a>, Refusal> {
     let folder = folder.as_deref().unwrap_or(if place.api || fast { "/api" } else { "" });
     let base_url = [scheme, host, folder].concat();
     let from = sender::address(&parts.headers, &parts.extensions, &rules.trusted_proxies);
-    Ok(Head { place, route, base_url, pays: rules.pays, from, is_local: is_local(parts) })
+    Ok(Head {
+        place,
+        route,
+        base_url,
+        pays: rules.offers.payment_url.is_some(),
+        from,
+        is_local: is_local(parts),
+    })
 }
 
 fn is_local(parts: &Parts) -> bool {

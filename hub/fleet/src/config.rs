@@ -9,7 +9,7 @@ use loop_proto::ids::PeerId;
 pub const TAKEOVER: Duration = Duration::from_secs(1);
 
 /// How one hub treats peers.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FleetConfig {
     /// How forums are spread over peers.
     pub policy: Policy,

@@ -4,6 +4,7 @@
 mod call;
 pub mod chat_admin;
 mod compat;
+pub mod configurable;
 pub mod desk;
 mod errors;
 mod form;

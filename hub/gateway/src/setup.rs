@@ -150,4 +150,7 @@ pub trait Setup: Send + Sync {
 
     /// Returns when the mail server has accepted a test mail.
     fn send_test_mail(&self, to: String) -> Reply<'_, ()>;
+
+    /// Changes the cluster's configuration, and returns it without its secrets.
+    fn configure(&self, changes: Vec<v1::OptionChange>) -> Reply<'_, v1::ConfigureReply>;
 }

@@ -4,5 +4,6 @@
 #[doc(hidden)]
 pub mod all_options;
 mod classic;
+pub mod cluster;
 pub mod error;
 pub mod options;

@@ -150,7 +150,8 @@ pub struct Options {
     #[arg(long, env = "LOOP_HUB_PLUGIN_PEERS", help_heading = BROWSERS)]
     pub plugin_peers: Option<String>,
     /// Mail server for password links and notifications: smtp://user:password@host:587 or
-    /// smtps://user:password@host. The same on all hubs. Needs --mail-from, --public-url and --group-secret.
+    /// smtps://user:password@host. It holds for all hubs, and the dashboard can set it too. Needs --mail-from,
+    /// --public-url and --group-secret.
     /// Better set in the environment or the file, because `ps` shows command lines [default: none, no mail is
     /// sent]
     #[arg(long, env = "LOOP_HUB_SMTP_URL", hide_env_values = true, help_heading = MAIL)]
@@ -162,7 +163,7 @@ pub struct Options {
     #[arg(long, env = "LOOP_HUB_PUBLIC_URL", help_heading = MAIL)]
     pub public_url: Option<String>,
     /// Addresses and networks to which sites' webhooks may go although they are not public, also without TLS:
-    /// "10.0.0.7,10.0.1.0/24". Every owner of a site can then send requests there. The same on all hubs
+    /// "10.0.0.7,10.0.1.0/24". Every owner of a site can then send requests there. It holds for all hubs
     /// [default: none]
     #[arg(long, env = "LOOP_HUB_WEBHOOK_NETWORKS", help_heading = MAIL)]
     pub webhook_networks: Option<String>,
@@ -218,7 +219,7 @@ pub struct Options {
     /// that it replaces is kept for as long again [default: 600]
     #[arg(long, env = "LOOP_HUB_COPY_GRACE_S", help_heading = PEERS)]
     pub copy_grace_s: Option<u64>,
-    /// Owners whom you trust with password-protected forums: "ann,bob". The same on all hubs. Owners of peers
+    /// Owners whom you trust with password-protected forums: "ann,bob". It holds for all hubs. Owners of peers
     /// see who writes in their forums, so these forums move to peers of the owners named here; other peers keep
     /// them only while there are too few of these. A peer's owner is set by its join code or by `hubctl peer
     /// trust` [default: all owners, but no new peers that joined with the --join-token]
@@ -448,18 +449,6 @@ impl Options {
             assist_addresses geo_database assist_fugitive devices devices_fail_ratio devices_ping_s
             otlp_endpoint otlp_one_in insecure_plaintext log log_json public_metrics standalone domain
             join_code anchor anchor_disk_mib await_restore webhook_networks backup_dir backup_keep
-        )
-    }
-
-    /// Those that must be the same on all hubs of a group, which a new hub gets by its code.
-    pub fn shared(&self) -> Self {
-        macro_rules! only {
-            ($($option:ident)+) => { Self { $($option: self.$option.clone(),)+ ..Self::default() } };
-        }
-        only!(
-            join_token admin_token group_secret group_secret_old feed_delay_s payment_url plugin_peers smtp_url
-            mail_from public_url replicas replicas_max balance peer_grace_s peer_probation_s copy_grace_s
-            private_forums invitation_timeout_s assist await_restore webhook_networks realtime
         )
     }
 }

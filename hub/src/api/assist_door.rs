@@ -9,20 +9,22 @@ use http_body_util::Full;
 use hyper::body::Incoming;
 use loop_assist::{Door, Gate, Hall, Reader};
 use loop_atomjump::Role;
-use loop_hub_chat::calls::{Readers, limits::Limits};
+use loop_hub_chat::{
+    calls::{Readers, limits::Limits},
+    settings::ChatSettings,
+};
 use loop_hub_consensus::log::AgreedLog;
 use loop_hub_edge::{
     Introduces, Mount, Newcomer,
     gateway::{CallError, ClientCall},
 };
-use loop_net::callers::counted;
+use loop_net::{callers::counted, live::Live};
 use loop_proto::overload::Resource;
 use loop_raft_store::machine::HubState;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::site_origins::SiteOrigins;
-use crate::config::AssistedForums;
 
 /// Time to find out whether somebody may read a forum: it may have to be loaded.
 const LOOK_WITHIN: Duration = Duration::from_secs(5);
@@ -97,15 +99,15 @@ impl Mount for FugitiveDoor {
 pub struct AssistGate {
     /// Knows who may read what.
     pub readers: Readers,
-    /// Where they are to meet.
-    pub forums: AssistedForums,
+    /// This says where they are to meet.
+    pub settings: Live<ChatSettings>,
 }
 
 impl Gate for AssistGate {
     fn admits<'a>(&'a self, reader: &'a Reader) -> BoxFuture<'a, bool> {
-        let Self { readers, forums } = self;
+        let Self { readers, settings } = self;
         // First, for it costs nothing: in most forums nobody meets. Where this hub is behind, browsers come again.
-        if !readers.log.read(|state| forums.has(state, state.forum_by_key(reader.forum))) {
+        if !readers.log.read(|state| settings.assisted_forums.has(state, state.forum_by_key(reader.forum))) {
             return Box::pin(ready(false));
         }
         let may_read = readers.has(&reader.session_id, reader.forum, Instant::now() + LOOK_WITHIN);

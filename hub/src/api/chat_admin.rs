@@ -7,7 +7,7 @@ use loop_devices::{
     Door,
     core::{Device, DeviceId},
 };
-use loop_hub_chat::{accounts::Accounts, calls::limits::Limits, mail::Mailer, sites::Sites};
+use loop_hub_chat::{accounts::Accounts, calls::limits::Limits, mail::MailService, sites::Sites};
 use loop_hub_edge::gateway::{
     CallError, SiteCall, SiteError,
     chat_admin::{Audience, ChatAdmin, HeldBack},
@@ -26,14 +26,10 @@ pub struct HubChatAdmin {
     pub sites: Sites,
     /// Fetches the images of which logos are made.
     pub content: Arc<Content>,
-    /// This hub's address for browsers.
-    pub base_url: String,
-    /// The address in links that are sent to people.
-    pub public_url: String,
     /// The directories of academics' devices.
     pub devices: Door,
-    /// Sends mail, if this hub has a mail server.
-    pub mailer: Option<Arc<Mailer>>,
+    /// Sends test mails.
+    pub mail: Arc<MailService>,
     /// Whether the hub's package has brought a peer program.
     pub has_bundled_peer: bool,
 }
@@ -65,7 +61,8 @@ impl ChatAdmin for HubChatAdmin {
     }
 
     fn site(&self, request: v1::SiteRequest, by: Instant) -> BoxFuture<'_, Result<v1::SiteReply, SiteError>> {
-        self.sites.serve(SiteCall { request, visitor: None, base_url: self.base_url.clone() }, by)
+        self.sites
+            .serve(SiteCall { request, visitor: None, base_url: self.sites.0.settings.base_url.clone() }, by)
     }
 
     fn settings(
@@ -74,7 +71,7 @@ impl ChatAdmin for HubChatAdmin {
         by: Instant,
     ) -> BoxFuture<'_, Result<v1::Settings, SiteError>> {
         let request = v1::SiteRequest { site: asked.site, ..Default::default() };
-        let call = SiteCall { request, visitor: None, base_url: self.base_url.clone() };
+        let call = SiteCall { request, visitor: None, base_url: self.sites.0.settings.base_url.clone() };
         self.sites.settings(call, asked.settings.unwrap_or_default(), &self.content, by)
     }
 
@@ -93,18 +90,12 @@ impl ChatAdmin for HubChatAdmin {
         by: Instant,
     ) -> BoxFuture<'_, Result<v1::SiteReply, SiteError>> {
         let request = v1::SiteRequest { site, ..Default::default() };
-        let call = SiteCall { request, visitor: None, base_url: self.base_url.clone() };
+        let call = SiteCall { request, visitor: None, base_url: self.sites.0.settings.base_url.clone() };
         Box::pin(async move { self.accounts.accept_invitation(&self.sites.0, &call, &asked, by).await })
     }
 
     fn send_test_mail(&self, address: String) -> BoxFuture<'_, Result<(), String>> {
-        Box::pin(async move {
-            let mailer = self
-                .mailer
-                .as_ref()
-                .ok_or("this hub has no mail server: start it with --smtp-url and --mail-from")?;
-            mailer.send_test(&address).await
-        })
+        Box::pin(async move { self.mail.send_test(&address).await })
     }
 
     fn has_bundled_peer(&self) -> bool {
@@ -116,7 +107,7 @@ impl ChatAdmin for HubChatAdmin {
     }
 
     fn public_url(&self) -> Option<&str> {
-        Some(&self.public_url)
+        Some(&self.sites.0.settings.public_url)
     }
 
     fn visit_devices(&self, look: &mut dyn FnMut(DeviceId, &Device, bool)) {

@@ -12,6 +12,6 @@ mod site_origins;
 pub use assist_door::{AssistDoor, AssistGate, FugitiveDoor};
 pub use bundled::BundledPackage;
 pub use chat_admin::HubChatAdmin;
-pub use doors::{DevicesDoor, RealtimeAdmission, RealtimeDoor};
+pub use doors::{DevicesDoor, RealtimeAdmission, RealtimeDoor, RealtimeRule};
 pub use gateway::HubGateway;
 pub use metrics::MetricsEndpoint;

@@ -20,6 +20,15 @@ pub(super) fn given(forums: AssistedForums) -> Option<bool> {
     }
 }
 
+/// Returns the forums that a value of `--assist` stands for.
+pub(super) const fn forums(given: Option<bool>) -> AssistedForums {
+    match given {
+        None => AssistedForums::Chosen,
+        Some(true) => AssistedForums::All,
+        Some(false) => AssistedForums::None,
+    }
+}
+
 /// What browsers are told. It is no secret: each of them is.
 #[derive(Clone, Debug)]
 pub struct AssistConfig {
@@ -49,11 +58,7 @@ impl AssistConfig {
         };
         let addresses = options.assist_addresses.unwrap_or(AssistAddresses::All);
         let has_relay = ice_servers.iter().any(IceServer::is_relay);
-        let forums = match options.assist {
-            None => AssistedForums::Chosen,
-            Some(true) => AssistedForums::All,
-            Some(false) => AssistedForums::None,
-        };
+        let forums = forums(options.assist);
         let fugitive = options.assist_fugitive.unwrap_or(false);
         match addresses {
             // It knows no forums.

@@ -38,7 +38,7 @@ impl HubConfig {
             webhook_networks: listed(&self.scripts.webhook_networks),
             smtp_url: self.scripts.mail.as_ref().map(|mail| mail.url_masked.clone()),
             mail_from: self.scripts.mail.as_ref().map(|mail| mail.from.to_string()),
-            public_url: (self.scripts.mail.is_some() || self.origin.is_some()).then(|| self.public_url()),
+            public_url: (self.scripts.mail.is_some() || self.origin().is_some()).then(|| self.public_url()),
             session_messages_per_min: Some(self.limits.messages.session),
             address_messages_per_min: Some(self.limits.messages.address),
             forum_messages_per_min: Some(self.limits.messages.forum),
@@ -110,7 +110,7 @@ impl HubConfig {
         self.shared()?.added.serve
     }
 
-    fn shared(&self) -> Option<AllOptions> {
+    pub(super) fn shared(&self) -> Option<AllOptions> {
         AllOptions::from_toml(self.shared_options.expose())
     }
 
@@ -118,15 +118,7 @@ impl HubConfig {
         Options {
             anchor: Some(self.anchor.is_some()),
             anchor_disk_mib: self.anchor.and_then(|anchor| anchor.disk_bytes).map(|bytes| bytes / MIB),
-            replicas: u32::try_from(self.replicas).ok(),
-            replicas_max: u32::try_from(self.replicas_max).ok(),
-            balance: Some(self.balance),
-            peer_grace_s: Some(self.peer_grace.as_secs()),
-            peer_probation_s: Some(self.peer_probation.as_secs()),
-            copy_grace_s: Some(self.copy_grace.as_secs()),
-            private_forums: listed(&self.private_forums),
-            invitation_timeout_s: Some(self.invitation_timeout.as_secs()),
-            ..Options::default()
+            ..self.placement.to_options()
         }
     }
 }

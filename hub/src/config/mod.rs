@@ -1,10 +1,12 @@
 //! A hub's configuration: read once from flags, environment and file, validated, then frozen.
 //!
-//! Flag beats environment beats file beats default. Never read again after start.
+//! Flag beats environment beats file beats default. Never read again after start. The options of `start_options.rs` are only this hub's
+//! proposal for the whole cluster.
 
 mod admin_token;
 mod assist;
 mod backups;
+mod cluster;
 mod connections;
 mod devices;
 mod https;
@@ -12,10 +14,12 @@ mod in_force;
 mod limits;
 mod mail;
 mod memory;
+mod placement;
 mod presets;
 mod projection;
 mod realtime;
 mod scripts;
+mod start_options;
 #[cfg(test)]
 mod tests;
 mod tls;
@@ -46,19 +50,19 @@ pub use loop_hub_options::all_options::{AllOptions, Serve};
 pub use loop_hub_projection::config::{ProjectionConfig, ProjectionEngine};
 pub use memory::{MemoryBudget, memory_limit};
 pub use options::{AssistAddresses, LogEngineKind, Options};
+pub use placement::PlacementConfig;
 pub use realtime::RealtimeConfig;
 pub use scripts::ScriptsConfig;
+pub use start_options::StartOptions;
+pub(crate) use start_options::shown_value;
 
 use self::{error::invalid, memory::MIB};
 use loop_net::{proxies::TrustedProxies, secret::Secret, traces::TracesConfig};
 
 /// Messages that may wait for a peer that reads slowly.
 const PEER_QUEUE: usize = 512;
-const SECOND: Duration = Duration::from_secs(1);
 /// A month: whoever has taken a copy of a peer's folder is let in for no longer, and a volunteer's own backups are of use for as long.
 const SECRET_AGE: Duration = Duration::from_secs(30 * 24 * 3600);
-/// Longest time that can be set: times are added to, and must not overflow.
-const SECONDS_MAX: Duration = Duration::from_secs(365 * 24 * 3600);
 
 /// A validated configuration.
 #[derive(Clone, Debug)]
@@ -119,26 +123,16 @@ pub struct HubConfig {
     pub shared_options: Secret,
     /// Its secrets are in its data folder, so it tells operators on its machine how to reach it. No option sets it.
     pub is_self_contained: bool,
-    /// The address that visitors open, if `--domain` or `--public-url` has named it.
-    pub origin: Option<String>,
+    /// The address that visitors open, if `--domain` has named it.
+    pub domain_url: Option<String>,
+    /// `--public-url` of a cluster that sends no mail. With mail, it is a part of those settings.
+    pub url_without_mail: Option<String>,
+    /// The cluster's options with which this hub was started.
+    pub start_options: StartOptions,
     /// Whether `--serve anybody` is set.
     pub serves_anybody: bool,
-    /// Replicas of a new forum.
-    pub replicas: usize,
-    /// Replicas of a busy one.
-    pub replicas_max: usize,
-    /// Forums find their peers by themselves.
-    pub balance: bool,
-    /// A peer that is away longer counts as lost, if nothing is known of its habits.
-    pub peer_grace: Duration,
-    /// How long a new peer must have been there before its copies count.
-    pub peer_probation: Duration,
-    /// How long a new copy must have been live before it is compared; how long a replaced one is kept after that.
-    pub copy_grace: Duration,
-    /// Owners who are trusted with forums that have a password.
-    pub private_forums: Vec<String>,
-    /// Silence that ends an unanswered invitation; an accepted one may stand still twice as long.
-    pub invitation_timeout: Duration,
+    /// How forums are placed on peers.
+    pub placement: PlacementConfig,
     /// Raft heartbeat.
     pub heartbeat: Duration,
     /// Bounds of the random election timeout.
@@ -213,11 +207,6 @@ impl AnchorConfig {
     }
 }
 
-fn origin(options: &Options, own_http: &str) -> Result<Option<String>, ConfigError> {
-    let domain = options.domain.as_ref().map(|_| presets::origin(own_http));
-    Ok(mail::public_url_without_mail(options)?.or(domain))
-}
-
 fn window_bytes(mib: Option<u64>, memory: MemoryBudget) -> usize {
     mib.map_or(memory.windows(), |mib| usize::try_from(mib.saturating_mul(MIB)).unwrap_or(usize::MAX))
 }
@@ -282,11 +271,6 @@ pub fn data_dir(options: &Options) -> PathBuf {
     options.data_dir.clone().unwrap_or_else(|| "loop-hub-data".into())
 }
 
-fn names(listed: Option<&str>) -> Vec<String> {
-    let names = listed.unwrap_or_default().split(',').map(str::trim);
-    names.filter(|name| !name.is_empty()).map(ToOwned::to_owned).collect()
-}
-
 fn election(options: &Options) -> (Duration, Duration) {
     let min = options.election_min_ms.map_or(ELECTION.0, Duration::from_millis);
     (min, options.election_max_ms.map_or(ELECTION.1, Duration::from_millis))
@@ -324,6 +308,7 @@ impl HubConfig {
     /// Validates all options, including those that [`Options`] lacks.
     #[doc(hidden)]
     pub fn from_all_options(mut all: AllOptions) -> Result<Self, ConfigError> {
+        let typed = all.released.clone();
         all.released = presets::expand(all.released)?;
         let shared_options = all.shared().to_toml().or_else(|error| invalid(error.to_string()))?.into();
         let options = all.released;
@@ -339,7 +324,10 @@ impl HubConfig {
             is_admin_token_given: options.admin_token.is_some(),
             is_self_contained: false,
             serves_anybody: all.added.serve == Some(Serve::Anybody),
-            origin: origin(&options, &cluster[&hub_id.get()].http)?,
+            domain_url: options.domain.as_ref().map(|_| presets::origin(&cluster[&hub_id.get()].http)),
+            url_without_mail: mail::public_url_without_mail(&options)?,
+            start_options: StartOptions::read(hub_id, &options).with_typed(&typed),
+            placement: PlacementConfig::read(&options)?,
             scripts: ScriptsConfig::read(&options)?,
             limits: limits::read(&options)?,
             projection: projection::read(&options, insecure)?,
@@ -369,14 +357,6 @@ impl HubConfig {
             has_hub_code: options.join_code.is_some(),
             trusted_proxies: options.trusted_proxies.as_deref().unwrap_or_default().parse()?,
             static_dir: options.static_dir,
-            replicas: options.replicas.unwrap_or(3) as usize,
-            replicas_max: options.replicas_max.unwrap_or(4) as usize,
-            balance: options.balance.unwrap_or(true),
-            peer_grace: Duration::from_secs(options.peer_grace_s.unwrap_or(600)),
-            peer_probation: Duration::from_secs(options.peer_probation_s.unwrap_or(12 * 3600)),
-            copy_grace: Duration::from_secs(options.copy_grace_s.unwrap_or(600)),
-            private_forums: names(options.private_forums.as_deref()),
-            invitation_timeout: Duration::from_secs(options.invitation_timeout_s.unwrap_or(30)),
             heartbeat: Duration::from_millis(options.heartbeat_ms.unwrap_or(50)),
             takeover: options.takeover_ms.map_or(TAKEOVER, Duration::from_millis),
             peer_heartbeat: Duration::from_millis(options.peer_heartbeat_ms.unwrap_or(250)),
@@ -410,24 +390,6 @@ impl HubConfig {
                 "{flag} {of_hubs} is reachable from other machines, and whoever reaches it could speak as a hub: give all \
                  hubs the same --group-secret"
             ));
-        }
-        if !(1..=4).contains(&self.replicas) {
-            return invalid(format!("--replicas {} is not between 1 and 4", self.replicas));
-        }
-        if !(self.replicas..=4).contains(&self.replicas_max) {
-            return invalid(format!(
-                "--replicas-max {} is not between --replicas ({}) and 4",
-                self.replicas_max, self.replicas
-            ));
-        }
-        if self.peer_grace < SECOND || self.invitation_timeout < SECOND {
-            return invalid("--peer-grace-s and --invitation-timeout-s are at least 1");
-        }
-        let longest = [self.peer_grace, self.peer_probation, self.copy_grace, self.invitation_timeout];
-        if longest.into_iter().any(|time| time > SECONDS_MAX) {
-            return invalid(
-                "--peer-grace-s, --peer-probation-s, --copy-grace-s and --invitation-timeout-s are at most 31536000, a year",
-            );
         }
         if self.heartbeat.is_zero() || min < self.heartbeat * 2 || max <= min {
             return invalid(format!(

@@ -54,7 +54,7 @@ fn what_cannot_work_says_what_to_change() {
 fn owners_are_named_in_a_list() {
     let trusted = Options { private_forums: Some("ann, bob the elder,".into()), ..options() };
     let config = HubConfig::try_from(trusted).unwrap();
-    assert_eq!(config.private_forums, ["ann", "bob the elder"]);
+    assert_eq!(config.placement.private_forums, ["ann", "bob the elder"]);
     assert_eq!(config.to_options().private_forums.as_deref(), Some("ann,bob the elder"));
 }
 

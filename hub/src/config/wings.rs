@@ -10,9 +10,15 @@ use super::{HubConfig, LogEngineKind};
 use crate::placement::policy;
 
 impl HubConfig {
+    /// Returns the address that visitors open, if `--domain` or `--public-url` has named it.
+    pub(crate) fn origin(&self) -> Option<&str> {
+        let of_mail = self.scripts.mail.as_ref().map(|mail| mail.public_url.as_str());
+        self.url_without_mail.as_deref().or(self.domain_url.as_deref()).or(of_mail)
+    }
+
     /// This hub's address for browsers, where no request tells it.
     pub(crate) fn public_base_url(&self) -> String {
-        let address = self.origin.clone().unwrap_or_else(|| self.own_node().http_addr);
+        let address = self.origin().map_or_else(|| self.own_node().http_addr, str::to_owned);
         let scheme = if self.https.files.is_some() { "https" } else { "http" };
         if address.contains("://") {
             address.trim_end_matches('/').to_owned()
@@ -70,10 +76,10 @@ impl HubConfig {
     pub(crate) fn fleet(&self) -> FleetConfig {
         FleetConfig {
             policy: policy(self),
-            balance: self.balance,
-            peer_grace: self.peer_grace,
-            copy_grace: self.copy_grace,
-            invitation_timeout: self.invitation_timeout,
+            balance: self.placement.balance,
+            peer_grace: self.placement.peer_grace,
+            copy_grace: self.placement.copy_grace,
+            invitation_timeout: self.placement.invitation_timeout,
             takeover: self.takeover,
             peer_heartbeat: self.peer_heartbeat,
             peer_queue: self.peer_queue,

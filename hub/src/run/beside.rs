@@ -18,6 +18,7 @@ use loop_raft_store::{
 use loop_realtime::{OpenTo, Realtime};
 use metrics::gauge;
 
+use super::cluster_config::ClusterConfig;
 use crate::config::HubConfig;
 
 /// Returns the function that finds them.
@@ -43,13 +44,19 @@ const BINARY_LOG: &str = "the projection's database writes every row to its bina
                           expires: grant its user SESSION_VARIABLES_ADMIN (MySQL) or BINLOG ADMIN (MariaDB), and restart this hub";
 
 /// Returns the function that finds what the operator should know, although nothing fails.
-pub fn notes(state: StateReader, projection: Option<Arc<Projection>>, realtime: Arc<Realtime>) -> Beside {
+pub(super) fn notes(
+    state: StateReader,
+    projection: Option<Arc<Projection>>,
+    realtime: Arc<Realtime>,
+    cluster_config: Arc<ClusterConfig>,
+) -> Beside {
     Box::new(move || {
         let is_relaying =
             state.read(HubState::hosting) == Hosting::OwnSites && realtime.open_to() == OpenTo::Anybody;
         let is_logged = projection.as_ref().is_some_and(|projection| projection.fills_binary_log());
         let notes = [(is_relaying, OPEN_REALTIME), (is_logged, BINARY_LOG)];
-        notes.into_iter().filter(|(applies, _)| *applies).map(|(_, note)| note.to_owned()).collect()
+        let notes = notes.into_iter().filter(|(applies, _)| *applies).map(|(_, note)| note.to_owned());
+        notes.chain(cluster_config.notes()).collect()
     })
 }
 

@@ -16,7 +16,7 @@ use loop_net::{
 use loop_realtime::{Clock, Door, Seat, Seats, Settings as RealtimeSettings};
 use tokio_util::sync::CancellationToken;
 
-use super::ports::lasting_max;
+use super::{live_config::LiveConfig, ports::lasting_max};
 use crate::{
     api::{AssistDoor, AssistGate, DevicesDoor, FugitiveDoor, HubGateway, RealtimeDoor},
     config::HubConfig,
@@ -36,7 +36,13 @@ pub fn realtime(config: &HubConfig, io: &Io) -> RealtimeSettings {
 }
 
 /// Where browsers that look at the same forum are introduced to one another, if they are.
-pub fn hall(config: &HubConfig, mesh: &Mesh, log: &AgreedLog, windows: &Arc<Windows>) -> Option<Arc<Hall>> {
+pub(super) fn hall(
+    config: &HubConfig,
+    live: &LiveConfig,
+    mesh: &Mesh,
+    log: &AgreedLog,
+    windows: &Arc<Windows>,
+) -> Option<Arc<Hall>> {
     let assist = config.assist.as_ref()?;
     let settings = Settings {
         own_hub: config.hub_id.get(),
@@ -46,23 +52,22 @@ pub fn hall(config: &HubConfig, mesh: &Mesh, log: &AgreedLog, windows: &Arc<Wind
         ..Settings::new(lasting_max(config.connections.browsers))
     };
     let readers = Readers { log: log.clone(), windows: windows.clone() };
-    let gate = AssistGate { readers, forums: assist.forums };
+    let gate = AssistGate { readers, settings: live.chat.clone() };
     Some(Hall::new(settings, Arc::new(gate), Arc::new(mesh.links.clone())))
 }
 
 /// The doors of them all.
-pub fn mounts(
+pub(super) fn mounts(
     config: &HubConfig,
+    live: &LiveConfig,
     devices: &DirectoryDoor,
     realtime: &Door,
     hall: Option<&Arc<Hall>>,
     gateway: Arc<HubGateway>,
     shutdown: &CancellationToken,
 ) -> Mounts {
-    let realtime = config
-        .realtime
-        .is_on
-        .then(|| Arc::new(RealtimeDoor { door: realtime.clone(), counts: true }) as Arc<dyn Mount>);
+    let realtime = RealtimeDoor { door: realtime.clone(), counts: true, rule: live.realtime.clone() };
+    let realtime = Some(Arc::new(realtime) as Arc<dyn Mount>);
     let door = hall.map(|hall| loop_assist::Door::new(hall.clone(), shutdown.clone()));
     let has_strangers = config.assist.as_ref().is_some_and(|assist| assist.fugitive);
     let fugitive =

@@ -18,7 +18,6 @@ use loop_hub_consensus::{
     raft::{self, Elections, HubRaftNode, RaftTiming, Storage},
 };
 use loop_hub_fleet::{
-    config::FleetConfig,
     content::Content,
     hub_service::HubGrpc,
     leader::{LeaderContext, PlanBoard},
@@ -42,7 +41,10 @@ use loop_raft_store::{
 use rustix::process::{Resource, getrlimit};
 use tokio_util::sync::CancellationToken;
 
-use super::{beside::beside, device_papers::DevicePapers, following::follow_leader, mounts, people::People};
+use super::{
+    beside::beside, cluster_config::ClusterConfig, device_papers::DevicePapers, following::follow_leader,
+    live_config::LiveConfig, mounts, people::People,
+};
 use crate::{
     api::{BundledPackage, HubChatAdmin, HubGateway},
     config::{HubConfig, MemoryBudget},
@@ -54,7 +56,8 @@ use crate::{
 pub(super) struct Parts {
     pub(super) config: Arc<HubConfig>,
     pub(super) consensus: Arc<ConsensusConfig>,
-    pub(super) fleet: Arc<FleetConfig>,
+    pub(super) live: LiveConfig,
+    pub(super) cluster_config: Arc<ClusterConfig>,
     pub(super) env: Environment,
     pub(super) raft: HubRaftNode,
     pub(super) snapshots: SnapshotInbox,
@@ -92,7 +95,9 @@ pub(super) async fn open(
     https: Option<Https>,
     shutdown: CancellationToken,
 ) -> Result<Parts, HubError> {
-    let (io, consensus, fleet) = (env.io.clone(), Arc::new(config.consensus()), Arc::new(config.fleet()));
+    let io = env.io.clone();
+    let consensus = Arc::new(config.consensus());
+    let live = LiveConfig::new(&config);
     let unusable = |error| HubError::data(&config.data_dir, error);
     let (log_dir, folder, storage) = open_data(&consensus, config.memory, &env).map_err(unusable)?;
     let (state, scrubber) = (storage.state(), storage.scrubber());
@@ -115,29 +120,36 @@ pub(super) async fn open(
     let routes = Routes { group: mesh.group.clone(), door: door.clone(), own_log };
     let proposer = Proposer::start(routes, follow_leader(&raft), shutdown.clone());
     let log = AgreedLog::new(state, proposer, freshness, mesh.group.clone(), io.clone());
-    let windows = windows(cache, &mesh, &log, &io, &fleet);
-    let people = People::new(&config, &env, &raft, &log, &windows, &shutdown);
+    let cluster_config =
+        ClusterConfig::new(config.clone(), folder.identity().folder, live.clone(), log.clone());
+    let windows = windows(cache, &mesh, &log, &io, &live);
+    let people = People::new(&live.chat, &env, &raft, &log, &windows, &shutdown);
     if let Some(machine) = io.machine() {
         mesh.presence.machines.set_own(machine);
     }
-    let placement = Arc::new(Placement::new(fleet.policy.clone(), log.clone(), mesh.presence.clone()));
+    let placement = Arc::new(Placement::new(live.policy.clone(), log.clone(), mesh.presence.clone()));
     let content = Content::new(mesh.clone(), io.clone(), log.clone());
     let health = Health::new(
         consensus.clone(),
-        fleet.clone(),
+        live.fleet.clone(),
         log.clone(),
         mesh.clone(),
         raft.clone(),
         Box::new(Vec::new),
     );
     health.watch_services(beside(io, https, &config, projection.clone()));
-    health.watch_notes(super::beside::notes(log.state().clone(), projection.clone(), mesh.realtime.clone()));
+    health.watch_notes(super::beside::notes(
+        log.state().clone(),
+        projection.clone(),
+        mesh.realtime.clone(),
+        cluster_config.clone(),
+    ));
     health.watch_admission(placement.clone(), content.clone());
     watch_resources(&health, &config, &env, windows.clone());
     let devices = mounts::directory(&config, &env.io, &mesh, &log, &shutdown);
     Ok(Parts {
         placement,
-        assist: mounts::hall(&config, &mesh, &log, &windows),
+        assist: mounts::hall(&config, &live, &mesh, &log, &windows),
         device_papers: DevicePapers::open(devices.clone(), &config.data_dir, shutdown.clone()),
         devices,
         limits: Arc::new(Limits::new(config.limits)),
@@ -148,7 +160,8 @@ pub(super) async fn open(
         guard: Guard::new(&config.admin_token, config.trusted_proxies.clone()),
         config,
         consensus,
-        fleet,
+        live,
+        cluster_config,
         env,
         raft,
         snapshots,
@@ -180,9 +193,9 @@ fn windows(
     mesh: &Mesh,
     log: &AgreedLog,
     io: &Io,
-    fleet: &FleetConfig,
+    live: &LiveConfig,
 ) -> Arc<Windows> {
-    let opinions = Opinions::new(mesh.clone(), log.clone(), io.clone(), fleet.policy.clone());
+    let opinions = Opinions::new(mesh.clone(), log.clone(), io.clone(), live.policy.clone());
     Windows::new(cache, PeerRows::new(mesh.clone(), io.clone()), Some(opinions))
 }
 
@@ -257,14 +270,12 @@ impl Parts {
             watchers: self.browsers.watchers.clone(),
             company: self.mesh.company.clone(),
             placement: self.placement.clone(),
-            assisted_forums: self.config.assisted_forums(),
+            settings: self.live.chat.clone(),
             traffic: self.mesh.traffic.clone(),
             traces: self.traces.clone(),
-            downloads: Downloads::counting(self.config.scripts.feed_delay, self.log.refusals()),
+            downloads: Downloads::new(self.log.refusals()),
             searches: search_turns(),
             pressure: Default::default(),
-            sends_mail: self.config.scripts.mail.is_some(),
-            webhook_networks: self.config.scripts.webhook_networks.as_slice().into(),
         }
     }
 
@@ -282,7 +293,7 @@ impl Parts {
             uploads: Uploads::new(self.log.clone(), self.content.clone(), io.clone(), helper)
                 .within(self.env.memory_meter()),
             plugins: Plugins {
-                peers: self.config.scripts.plugin_peers.clone(),
+                settings: self.live.chat.clone(),
                 log: self.log.clone(),
                 mesh: self.mesh.clone(),
             },
@@ -298,7 +309,7 @@ impl Parts {
 
     pub(super) fn leader(&self) -> LeaderContext {
         LeaderContext {
-            config: self.fleet.clone(),
+            config: self.live.fleet.clone(),
             raft: self.raft.clone(),
             log: self.log.clone(),
             mesh: self.mesh.clone(),
@@ -345,7 +356,7 @@ impl Parts {
     pub(super) fn peers(&self) -> PeersContext {
         let tables = self.projection.as_ref().map(|projection| projection.index(self.log.state().clone()));
         PeersContext {
-            config: self.fleet.clone(),
+            config: self.live.fleet.clone(),
             io: self.env.io.clone(),
             log: self.log.clone(),
             index: Arc::new(BestIndex::new(self.log.state().clone(), tables)),
@@ -363,7 +374,8 @@ impl Parts {
     pub(super) fn admin(&self) -> AdminContext {
         AdminContext {
             config: self.consensus.clone(),
-            fleet: self.fleet.clone(),
+            fleet: self.live.fleet.clone(),
+            configuration: self.cluster_config.clone(),
             guard: self.guard.clone(),
             group_key: self.env.tls().map(|tls| tls.key()),
             io: self.env.io.clone(),
@@ -377,10 +389,8 @@ impl Parts {
                 limits: self.limits.clone(),
                 sites: self.sites(),
                 content: self.content.clone(),
-                base_url: self.config.public_base_url(),
-                public_url: self.config.public_url(),
                 devices: self.devices.clone(),
-                mailer: self.people.mailer.clone(),
+                mail: self.people.mail.clone(),
                 has_bundled_peer: self.bundled.iter().any(|package| package.download.has_peer()),
             }),
             allowance: self.allowance.clone(),

@@ -38,7 +38,7 @@ pub fn welcome(hub: &Parts, ports: &Ports) -> io::Result<Option<impl Future<Outp
 
     let scheme = if ports.https.is_some() { "https" } else { "http" };
     let local = format!("{scheme}://{}", reachable(ports.browsers[0].local_addr()?));
-    let origin = config.origin.as_ref().unwrap_or(&local);
+    let origin = config.origin().unwrap_or(&local);
     let dir = config.data_dir.display();
     let mut text = format!(
         "Ready.\n\

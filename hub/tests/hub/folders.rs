@@ -17,11 +17,11 @@ use crate::lone_hub::{ADMIN_TOKEN, TOKEN, WITHIN, admin_at, eventually, free_por
 
 /// Where peers, browsers, the other hubs and operators reach a hub.
 #[derive(Clone, Copy)]
-struct At {
+pub struct At {
     grpc: SocketAddr,
     http: SocketAddr,
     hubs: SocketAddr,
-    ops: SocketAddr,
+    pub ops: SocketAddr,
 }
 
 impl At {
@@ -35,17 +35,17 @@ impl At {
     }
 }
 
-type Addrs = BTreeMap<u64, At>;
+pub type Addrs = BTreeMap<u64, At>;
 
-struct Hub {
+pub struct Hub {
     shutdown: CancellationToken,
     life: JoinHandle<Result<(), HubError>>,
 }
 
-fn config(id: u64, data_dir: PathBuf, addrs: &Addrs) -> HubConfig {
+pub fn options(id: u64, data_dir: PathBuf, addrs: &Addrs) -> Options {
     let At { grpc, http, hubs, ops } = addrs[&id];
     let member = |(id, at): (&u64, &At)| format!("{id}={}/{}/{}", at.grpc, at.http, at.hubs);
-    let options = Options {
+    Options {
         node_id: Some(id),
         data_dir: Some(data_dir),
         http_listen: Some(http),
@@ -57,8 +57,11 @@ fn config(id: u64, data_dir: PathBuf, addrs: &Addrs) -> HubConfig {
         join_token: Some(TOKEN.into()),
         admin_token: Some(ADMIN_TOKEN.into()),
         ..Options::default()
-    };
-    HubConfig::try_from(options).unwrap()
+    }
+}
+
+fn config(id: u64, data_dir: PathBuf, addrs: &Addrs) -> HubConfig {
+    HubConfig::try_from(options(id, data_dir, addrs)).unwrap()
 }
 
 /// What `loop-hub doctor` says of a hub that does not run.
@@ -79,17 +82,22 @@ impl Hub {
 
     /// One that serves. A hub that has ended in this process a moment ago may still hold on to its data.
     async fn start(id: u64, data_dir: PathBuf, addrs: &Addrs) -> Self {
+        Self::start_with(config(id, data_dir, addrs)).await
+    }
+
+    /// The same for any configuration.
+    pub async fn start_with(config: HubConfig) -> Self {
         eventually(|| async {
-            let mut hub = Self::begin(id, data_dir.clone(), addrs);
+            let mut hub = Self::run(config.clone(), Environment::new(Io::system()));
             tokio::select! {
                 ended = &mut hub.life => Err(format!("{ended:?}")),
-                () = listening(addrs[&id].ops) => Ok(hub),
+                () = listening(config.ops_listen) => Ok(hub),
             }
         })
         .await
     }
 
-    async fn stop(self) {
+    pub async fn stop(self) {
         self.shutdown.cancel();
         self.life.await.unwrap().unwrap();
     }
@@ -101,7 +109,7 @@ impl Hub {
     }
 }
 
-async fn new_addrs() -> Addrs {
+pub async fn new_addrs() -> Addrs {
     let mut addrs = Addrs::new();
     for id in 1..=3 {
         addrs.insert(id, At::free().await);

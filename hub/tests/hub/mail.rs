@@ -58,7 +58,7 @@ pub async fn told(http: SocketAddr, path: &str, part: &str) -> String {
 }
 
 /// A mail server that takes everything.
-async fn take_mail(listener: TcpListener, mails: mpsc::UnboundedSender<String>) {
+pub async fn take_mail(listener: TcpListener, mails: mpsc::UnboundedSender<String>) {
     while let Ok((stream, _)) = listener.accept().await {
         let (mut stream, mut mail) = (BufReader::new(stream), None::<String>);
         stream.write_all(b"220 here\r\n").await.unwrap();

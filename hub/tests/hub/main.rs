@@ -5,6 +5,7 @@
 mod bounds;
 mod certificate;
 mod classic;
+mod configuration;
 mod copies;
 mod devices;
 mod downloads;

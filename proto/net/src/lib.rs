@@ -16,6 +16,7 @@ pub mod forwarded;
 pub mod group_secret;
 pub mod io;
 pub mod join_code;
+pub mod live;
 pub mod log_filter;
 mod machine;
 pub mod mysql;

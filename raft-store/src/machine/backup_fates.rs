@@ -57,6 +57,10 @@ const GRANTS: Fate = LeftOut(Omission {
     what: "Which sessions have entered a forum's password",
     why: "A backup cannot tell whether the password has changed since, so readers enter it again.",
 });
+const CONFIGURATION: Fate = LeftOut(Omission {
+    what: "The cluster's configuration, such as mail settings from the dashboard",
+    why: "It has the mail password, and names the old server's address and peers. Options of `loop-hub` apply as usual.",
+});
 const DEVICE_INVITATIONS: Fate =
     LeftOut(Omission { what: "Unused invitations of devices", why: "Somebody may have used them since." });
 
@@ -90,6 +94,7 @@ fates! { of_state of HubState {
     aside | invitations => PLACED,
     peers | join_codes => PEERS,
     reminders => ARCHIVE,
+    configuration => CONFIGURATION,
     mail => OUTBOX,
     tasks | open_messages => UNFINISHED,
     receipts | recent_changes => RECEIPTS,

@@ -51,29 +51,59 @@ pub(super) enum Change {
     RecordAppended(Arc<Record>),
     /// A record joins the log whose facts were just read or made: reading them costs, and all wait for it. If it closes its task,
     /// `proposal` brought the answer. `name`: what a draft says its author's name hashes to, else 0.
-    FactsAppended { record: Arc<Record>, facts: Vec<v1::Fact>, proposal: Option<RequestId>, name: u64 },
+    FactsAppended {
+        record: Arc<Record>,
+        facts: Vec<v1::Fact>,
+        proposal: Option<RequestId>,
+        name: u64,
+    },
     /// An assignment record joins the log, and the set of replicas it shows becomes the forum's.
-    Reassigned { record: Arc<Record>, replicas: Vec<Replica> },
+    Reassigned {
+        record: Arc<Record>,
+        replicas: Vec<Replica>,
+    },
     /// A new invitation, or what has become of one.
     InvitationStored(Invitation),
     /// How many replicas a forum shall have.
-    ReplicasWanted { forum: ForumId, wanted: Option<u32> },
+    ReplicasWanted {
+        forum: ForumId,
+        wanted: Option<u32>,
+    },
     /// What a forum's serving copies lack.
-    GapSet { forum: ForumId, gap: Option<Gap> },
+    GapSet {
+        forum: ForumId,
+        gap: Option<Gap>,
+    },
     /// What they lack is given up, and with it the fingerprints, by which every page would be wrong.
     LossAccepted(ForumId),
     /// What a peer may hold.
-    PeerStateSet { peer: PeerId, state: PeerState },
+    PeerStateSet {
+        peer: PeerId,
+        state: PeerState,
+    },
     /// Whether a peer is connected.
-    PresenceNoted { peer: PeerId, connected: bool },
+    PresenceNoted {
+        peer: PeerId,
+        connected: bool,
+    },
     /// A peer has said what cannot follow from its task.
-    PeerBreached { peer: PeerId, rule: u32 },
+    PeerBreached {
+        peer: PeerId,
+        rule: u32,
+    },
     /// One of a peer's copies was not what the others are.
-    PeerDoubted { peer: PeerId },
+    PeerDoubted {
+        peer: PeerId,
+    },
     /// Whether a peer keeps outdated copies.
-    OutdatedKept { peer: PeerId, is_so: bool },
+    OutdatedKept {
+        peer: PeerId,
+        is_so: bool,
+    },
     /// Neither of both was its fault.
-    PeerTrusted { peer: PeerId },
+    PeerTrusted {
+        peer: PeerId,
+    },
     /// Records up to here may be trimmed for the budget alone.
     DurableWatermarkRaised(u64),
     /// A new forum; its assignment record follows.
@@ -83,11 +113,19 @@ pub(super) enum Change {
     /// A new peer, or new labels or another secret of a known one.
     PeerRegistered(Peer),
     /// A user's record joins the log, and its id is given out.
-    UserMade { user: u32, record: Arc<Record> },
+    UserMade {
+        user: u32,
+        record: Arc<Record>,
+    },
     /// Numbers were taken out of what messages and users are given: these come next.
-    IdsSetApart { message: u64, user: u64 },
+    IdsSetApart {
+        message: u64,
+        user: u64,
+    },
     /// Forum ids below `next` are not given out any more.
-    ForumIdsSkipped { next: u32 },
+    ForumIdsSkipped {
+        next: u32,
+    },
     /// A session is new, has changed, or begins its age anew.
     SessionStored(SessionKey, Session),
     /// A session is forgotten at its own word.
@@ -97,17 +135,34 @@ pub(super) enum Change {
     /// An account is no more.
     AccountRemoved(EmailKey),
     /// Whoever has opened a forum may decide about it while they have an account.
-    ForumOwned { forum: ForumId, owner: u32 },
+    ForumOwned {
+        forum: ForumId,
+        owner: u32,
+    },
     /// Whose a forum is, and who may read it.
-    AccessSet { forum: ForumId, access: Access },
+    AccessSet {
+        forum: ForumId,
+        access: Access,
+    },
     /// What facts of a forum made of the unfinished messages.
-    MessageStepped { forum: ForumId, step: Step },
+    MessageStepped {
+        forum: ForumId,
+        step: Step,
+    },
     /// A hub's proposal is remembered for its retries.
-    ProposalMade { proposal: RequestId, made: ProposalOutcome },
+    ProposalMade {
+        proposal: RequestId,
+        made: ProposalOutcome,
+    },
     /// A file joins the manifest, or takes the place of the one of its path.
-    ContentPublished { path: String, file: ContentFile },
+    ContentPublished {
+        path: String,
+        file: ContentFile,
+    },
     /// A path leaves the manifest.
-    ContentRemoved { path: String },
+    ContentRemoved {
+        path: String,
+    },
     /// What becomes of an uploaded picture.
     UploadStepped(UploadStep),
     /// What becomes of mail that is due.
@@ -115,7 +170,10 @@ pub(super) enum Change {
     /// What becomes of a join code.
     JoinCodeStepped(CodeStep),
     /// Facts of a forum are kept apart from the log, and those that follow; or none any more.
-    KeptAside { forum: ForumId, kept: Option<Kept> },
+    KeptAside {
+        forum: ForumId,
+        kept: Option<Kept>,
+    },
     /// A record joins the log that says once more what is kept of its forum.
     SaidAgain(Arc<Record>),
     /// An entry of a site is new, or has changed.
@@ -130,18 +188,26 @@ pub(super) enum Change {
     OldPlaintextSet(OldPlaintext),
     /// Status has something more or less to remember.
     RemindersSet(Reminders),
+    Configured(v1::Configuration),
     /// Whether plugins may change the texts of messages.
     PluginTextsAllowed(bool),
     /// The operator has chosen to serve anybody, or has taken that back.
     OpenByChoice(bool),
     /// Those of a forum's `rows` that were plain at record `as_of` have been stored again, encrypted.
-    ForumEncrypted { forum: ForumId, rows: EncryptedRows, as_of: u64 },
+    ForumEncrypted {
+        forum: ForumId,
+        rows: EncryptedRows,
+        as_of: u64,
+    },
     /// The key of private messages, or the list of its former keys, is another one.
     MessageKeySet(MessageKey),
     /// What is known about the other secrets has changed.
     SecretsSet(v1::Secrets),
     /// The hubs take over the list of an older forum's subscribers.
-    SubscribersAdopted { forum: ForumId, list: v1::ForumSubscribers },
+    SubscribersAdopted {
+        forum: ForumId,
+        list: v1::ForumSubscribers,
+    },
     /// The log's time is set back, or confirmed.
     Clock(ClockChange),
     /// Other bounds.
@@ -149,9 +215,14 @@ pub(super) enum Change {
     /// What a new group begins with has been said.
     Founded,
     /// The group uses what came with this feature level; `proposal` has raised it.
-    LevelRaised { to: u32, proposal: RequestId },
+    LevelRaised {
+        to: u32,
+        proposal: RequestId,
+    },
     /// Records up to and including `through` leave the log.
-    Trimmed { through: u64 },
+    Trimmed {
+        through: u64,
+    },
 }
 
 /// What time and bounds made due.
@@ -233,6 +304,7 @@ pub(super) fn evolve(state: &mut HubState, change: Change, events: &mut Vec<Even
         Change::SiteExtrasStored(site, extras) => state.sites.store_extras(site, *extras),
         Change::Erasure(change) => erasure::evolve(state, change),
         Change::OldPlaintextSet(left) => state.old_plaintext = left,
+        Change::Configured(configuration) => state.configuration = configuration.into(),
         Change::RemindersSet(reminders) => state.reminders = reminders,
         Change::PluginTextsAllowed(is_allowed) => state.plugins_change_texts = is_allowed,
         Change::OpenByChoice(is_open) => state.is_open_by_choice = is_open,

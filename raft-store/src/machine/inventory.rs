@@ -52,7 +52,7 @@ impl HubState {
             tombstones | forums => [],
             bounds | founded | level | now | skew_ms | clock | next_message | next_user | directory_newest | durable_watermark => [],
             peers | invitations | old_plaintext | reminders | join_codes | manifest | message_key => [],
-            plugins_change_texts | is_open_by_choice | is_open_since_upgrade | secrets => [],
+            plugins_change_texts | is_open_by_choice | is_open_since_upgrade | secrets | configuration => [],
         }
     }
 }

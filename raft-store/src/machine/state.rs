@@ -57,6 +57,7 @@ pub struct HubState {
     pub(super) durable_watermark: u64,
     pub(super) old_plaintext: OldPlaintext,
     pub(super) reminders: Reminders,
+    pub(super) configuration: Arc<v1::Configuration>,
     /// The operator lets the plugins of listed and trusted peers change the texts of messages.
     pub(super) plugins_change_texts: bool,
     /// The operator has chosen to serve anybody. A new server stores the same policy, so that does not show the choice.
@@ -156,6 +157,7 @@ impl HubState {
             durable_watermark: 0,
             old_plaintext: OldPlaintext::default(),
             reminders: Reminders::default(),
+            configuration: Arc::default(),
             plugins_change_texts: false,
             is_open_by_choice: false,
             is_open_since_upgrade: false,
@@ -607,6 +609,11 @@ impl HubState {
             known_messages: self.fingerprints.len(),
             last_said: self.last_said.messages.len(),
         }
+    }
+
+    /// Returns the options that have one value for all hubs. Only hubs interpret them, and no decision of the state depends on them.
+    pub fn configuration(&self) -> &v1::Configuration {
+        &self.configuration
     }
 
     /// Returns what status must keep reporting.

@@ -217,6 +217,26 @@ async function invitesVolunteerAndSendsMail(page, server) {
   await press(page, 'Close the invitation');
 }
 
+/**
+ * @param {Page} page
+ * @param {Server} server
+ */
+async function stopsMailAndSetsItUpAgain(page, server) {
+  const port = await page.locator('#smtp-port').inputValue();
+  page.once('dialog', (dialog) => dialog.accept());
+  await press(page, 'Stop sending mail');
+  await sees(page, '#smtp-state', 'sends no mail');
+
+  await page.getByLabel('Mail server').fill('127.0.0.1');
+  await page.locator('#smtp-port').fill(port);
+  await page.getByLabel('Sender').fill('Tea, Inc. <desk@example.org>');
+  await press(page, 'Save the mail settings');
+  await sees(page, '#mail-said', 'The settings are saved');
+  await press(page, 'Send the mail');
+  await sees(page, '#mail-said', 'has accepted a mail');
+  assert.ok(server.mails.some((mail) => /^From:.*desk@example\.org/m.test(mail)), server.mails.join('\n'));
+}
+
 /** @param {Page} page */
 async function managesVolunteers(page) {
   await open(page, 'Volunteers');
@@ -336,6 +356,7 @@ try {
   await copiesSnippet(page);
   await turnsOnArchive(page, server);
   await invitesVolunteerAndSendsMail(page, server);
+  await stopsMailAndSetsItUpAgain(page, server);
   account.password = await raisesAQuotaAndResetsAPassword(page, server);
   await ownerLogsIn(await context.newPage(), account);
   await managesVolunteers(page);

@@ -128,7 +128,7 @@ class Deployed(unittest.TestCase):
 
     def show_certificate(self, name, address, *options):
         """Makes a certificate, which the receiver and the mail server show from now on."""
-        subject = ["-subj", f"/CN={name}", "-addext", f"subjectAltName=IP:{address}"]
+        subject = ["-subj", f"/CN={name}", *(["-addext", f"subjectAltName=IP:{address}"] if address else [])]
         key = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout", f"{name}.key"]
         subprocess.run(
             ["openssl", "req", "-x509", *key, *subject, "-out", f"{name}.pem", *options],
@@ -179,6 +179,7 @@ class Deployed(unittest.TestCase):
             ("signed", "127.0.0.1", signed, "authority", None),
             ("stranger", "127.0.0.1", [], "authority", "does not trust"),
             ("misnamed", "192.0.2.1", [], "misnamed", "for another name"),
+            ("nameless", None, [], "nameless", "lacks a subjectAltName"),
         ]:
             with self.subTest(name):
                 self.show_certificate(name, address, *options)

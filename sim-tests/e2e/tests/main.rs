@@ -21,6 +21,7 @@ mod capacity;
 mod circles;
 mod clock;
 mod closing;
+mod configuration;
 mod confinement;
 mod conversation_search;
 mod conversations;

@@ -45,6 +45,7 @@ pub async fn hubctl_shows_a_running_system(system: &System) -> Result<()> {
         vec!["evidence"],
         vec!["bounds", "show"],
         vec!["clock", "show"],
+        vec!["config", "show"],
         vec!["check"],
         vec!["static", "list"],
         vec!["realtime", "users"],

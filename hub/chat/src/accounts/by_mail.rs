@@ -15,7 +15,7 @@ use loop_raft_store::machine::Account;
 use tokio::time::Instant;
 
 use super::{
-    links::{Allows, Shown},
+    links::{Allows, Links, Shown},
     refused::Refused,
     service::Accounts,
     tries::Target,
@@ -24,12 +24,12 @@ use super::{
 impl Accounts {
     /// Whether mail is sent.
     pub fn sends_mail(&self) -> bool {
-        self.links.is_some()
+        self.links().is_some()
     }
 
     /// The public keys that recognise the links in mails.
     pub fn link_keys(&self) -> Vec<Vec<u8>> {
-        self.links.iter().flat_map(|links| links.public_keys()).map(<[u8]>::to_vec).collect()
+        self.links().into_iter().flat_map(Links::public_keys).map(<[u8]>::to_vec).collect()
     }
 
     /// Answers `clear-pass.php` and its other form: somebody has forgotten a password. Of whoever is logged in the address is known.
@@ -59,7 +59,7 @@ impl Accounts {
     /// Has a mail sent to whoever has the account of this address. Nobody waits for it, so that no answer depends on it.
     pub(super) async fn ask_mail(&self, address: &str, kind: MailKind, language: &str) {
         // Mail to this reserved domain (RFC 6761) can only bounce. The account of a load test is there.
-        if self.links.is_none() || address.ends_with(".invalid") {
+        if !self.sends_mail() || address.ends_with(".invalid") {
             return;
         }
         let account = EmailKey::of(address).0.to_vec().into();
@@ -83,7 +83,7 @@ impl Accounts {
         deadline: Instant,
     ) -> BoxFuture<'_, Result<LinkOutcome, CallError>> {
         Box::pin(async move {
-            let (Some(links), Some(shown)) = (&self.links, Shown::read(&link.token)) else {
+            let (Some(links), Some(shown)) = (self.links(), Shown::read(&link.token)) else {
                 return Ok(LinkOutcome::Void);
             };
             self.log.fresh(deadline).await?;

@@ -63,7 +63,7 @@ impl Accounts {
 
     /// A link is void once its user has another address in the site, or none.
     fn is_valid(&self, state: &HubState, shown: &Shown, user: u32) -> bool {
-        let found = self.links.as_ref().zip(state.mailbox(Scope(shown.account.0), user));
+        let found = self.links().zip(state.mailbox(Scope(shown.account.0), user));
         found.is_some_and(|(links, mailbox)| links.is_valid(state, shown, mailbox.email, self.log.now()))
     }
 
@@ -108,7 +108,7 @@ impl Accounts {
 
     /// Where somebody goes on who has confirmed their address for a site by this link: to their newest conversation.
     pub fn link_back(&self, token: &str) -> Option<String> {
-        let (shown, links, now) = (Shown::read(token)?, self.links.as_ref()?, self.log.now());
+        let (shown, links, now) = (Shown::read(token)?, self.links()?, self.log.now());
         let (Allows::ConfirmContact(user), site) = (shown.allows, Scope(shown.account.0)) else {
             return None;
         };

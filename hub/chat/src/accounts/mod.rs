@@ -9,7 +9,7 @@ mod claims;
 mod contacts;
 mod identity;
 mod invited;
-mod links;
+pub(crate) mod links;
 mod passwords;
 mod refused;
 mod service;

@@ -9,7 +9,7 @@ use loop_atomjump::{
 };
 use loop_hub_consensus::log::{AgreedLog, Change, ProposeError};
 use loop_hub_gateway::{AccessRefusal, CallError, ClientCall, Identified, chat_admin::Audience};
-use loop_net::io::Io;
+use loop_net::{io::Io, live::Live};
 use loop_proto::{
     ids::{EmailKey, ForumId},
     v1::{self, Endpoint, RejectionCode, command::Body},
@@ -28,7 +28,7 @@ use super::{
     visit::Visit,
 };
 use crate::{
-    access::weak_sessions, calls::not_agreed, config::AssistedForums, sites::succession, windows::Windows,
+    access::weak_sessions, calls::not_agreed, settings::ChatSettings, sites::succession, windows::Windows,
 };
 
 /// How often a log-in is tried anew whose account has changed in this moment.
@@ -40,24 +40,25 @@ pub struct Accounts {
     pub(super) windows: Arc<Windows>,
     pub(super) passwords: Passwords,
     pub(super) tries: Tries,
-    /// `None`: no mail is sent.
-    pub(super) links: Option<Arc<Links>>,
-    assisted_forums: AssistedForums,
+    settings: Live<ChatSettings>,
 }
 
 impl Accounts {
-    /// Changes what is agreed by `log`; forums' rows are in `windows`; `work` says whether there are threads; `links` are those in
-    /// mails, where mail is sent; `assisted_forums` says whether owners decide where browsers are introduced to one another.
+    /// Changes what is agreed by `log`; forums' rows are in `windows`; `work` says whether there are threads.
     pub fn new(
         log: AgreedLog,
         windows: Arc<Windows>,
         io: Io,
         work: Sink,
-        links: Option<Arc<Links>>,
-        assisted_forums: AssistedForums,
+        settings: Live<ChatSettings>,
     ) -> Self {
         let (passwords, tries) = (Passwords::new(io, work), Tries::default());
-        Self { log, windows, passwords, tries, links, assisted_forums }
+        Self { log, windows, passwords, tries, settings }
+    }
+
+    /// Returns what makes the links in mails, if mail is sent.
+    pub(super) fn links(&self) -> Option<&Links> {
+        self.settings.mail.as_ref().map(|mail| &*mail.links)
     }
 
     /// Serves a call, at the latest at `deadline`. `next` is the key under which its session goes on when it gains rights.
@@ -371,7 +372,7 @@ impl Accounts {
         };
         let limit = held.subscribers_limit.unwrap_or_default();
         let assisted = self.log.read(|state| {
-            let (forums, wish) = (self.assisted_forums, options.assisted);
+            let (forums, wish) = (self.settings.assisted_forums, options.assisted);
             wish.filter(|wish| forums.are_chosen(state) && *wish != forums.has(state, Some(forum)))
         });
         let change = v1::ChangeForum {
@@ -527,7 +528,10 @@ impl Accounts {
         let (forum, deadline) = (visit.forum, visit.deadline);
         let look = |state: &HubState| {
             let is_closed = |forum| state.is_shut_out(None, forum);
-            let assisted = (self.assisted_forums.has(state, forum), self.assisted_forums.are_chosen(state));
+            let assisted = (
+                self.settings.assisted_forums.has(state, forum),
+                self.settings.assisted_forums.are_chosen(state),
+            );
             (state.visitor(&visit.session_id, forum), forum.is_some_and(is_closed), assisted)
         };
         let (visitor, is_protected, (is_assisted, may_choose)) = self.log.read(look);
@@ -575,7 +579,7 @@ impl Accounts {
         standing.is_protected |= has_password;
         standing.may_read &= may_read;
         (standing.is_subscriber, standing.may_subscribe) = (is_subscriber, may_subscribe);
-        standing.must_confirm = may_later && !may_subscribe && self.links.is_some();
+        standing.must_confirm = may_later && !may_subscribe && self.sends_mail();
         Ok(standing)
     }
 

@@ -113,7 +113,7 @@ impl Calls {
         deadline: Instant,
     ) -> Result<Beginning, CallError> {
         self.reads_in(asked, forum);
-        let (asked, delay_s) = (&*asked, self.downloads.delay_s());
+        let (asked, delay_s) = (&*asked, self.settings.feed_delay.as_secs());
         let (session_id, from) = (&call.request.session_id, call.from);
         let refusal = |session: Session<'_>, view: &HubView<'_>| {
             Ok::<_, Missing>(download::refusal(session, view.forum()))
@@ -167,7 +167,7 @@ impl Calls {
         deadline: Instant,
     ) -> Result<(Download<'a>, Result<(), CallError>), CallError> {
         let begin = |session: Session<'_>, view: &HubView<'_>| {
-            Ok::<_, Missing>(Download::begin(asked, session, view, self.downloads.delay_s()))
+            Ok::<_, Missing>(Download::begin(asked, session, view, self.settings.feed_delay.as_secs()))
         };
         let entered = self.enter(&call.request.session_id, call.from, forum, 0, deadline, begin).await?;
         let Entered { found: mut batch, grant, .. } = entered.ok_or(AccessRefusal::ShutOut)?;

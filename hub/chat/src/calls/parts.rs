@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use ipnetwork::IpNetwork;
 use loop_atomjump::{Call, Given};
 use loop_hub_consensus::log::AgreedLog;
 use loop_hub_fleet::{
@@ -10,7 +9,7 @@ use loop_hub_fleet::{
     placement::Placement,
 };
 use loop_hub_gateway::{ClientCall, write::Write};
-use loop_net::{traces::Traces, turns::Turns};
+use loop_net::{live::Live, traces::Traces, turns::Turns};
 use loop_proto::{
     ids::{ForumId, HubTime},
     v1,
@@ -20,8 +19,8 @@ use loop_raft_store::machine::HubState;
 use super::{downloads::Downloads, waiters::Waiters};
 use crate::{
     access::Grant,
-    config::AssistedForums,
     screening::Pressure,
+    settings::ChatSettings,
     watchers::Watchers,
     windows::{Walk, Windows},
 };
@@ -40,8 +39,8 @@ pub struct Calls {
     pub company: Arc<Company>,
     /// Where new forums go.
     pub placement: Arc<Placement>,
-    /// Where browsers are introduced to one another, which a forum's page is told.
-    pub assisted_forums: AssistedForums,
+    /// What the cluster's configuration decides.
+    pub settings: Live<ChatSettings>,
     /// Where reads are counted.
     pub traffic: Arc<Traffic>,
     /// Where it is told how long writes take.
@@ -52,15 +51,16 @@ pub struct Calls {
     pub searches: Turns,
     /// Which sites are being flooded through this hub.
     pub pressure: Pressure,
-    /// Whether people can confirm their addresses.
-    pub sends_mail: bool,
     /// Whether `--serve anybody` is set. That holds from the start, and not only once the choice is recorded.
     pub serves_anybody: bool,
-    /// Where webhooks may lead, beside public addresses.
-    pub webhook_networks: Arc<[IpNetwork]>,
 }
 
 impl Calls {
+    /// Returns whether mail is sent, so that people can confirm their addresses.
+    pub(crate) fn sends_mail(&self) -> bool {
+        self.settings.mail.is_some()
+    }
+
     /// Returns the operator's policy, as it holds for a client on this machine or for any other one.
     pub fn policy_for(&self, state: &HubState, is_local: bool) -> v1::SitePolicy {
         state.policy_for(is_local || self.serves_anybody)

@@ -11,6 +11,7 @@ use loop_hub_fleet::mesh::{
     presence::{PeerLocation, Presence},
 };
 use loop_hub_gateway::{AccessRefusal, CallError, ClientCall};
+use loop_net::live::Live;
 use loop_proto::{
     ids::{ForumKey, PeerId},
     plugins::SAID_BYTES_MAX,
@@ -19,6 +20,8 @@ use loop_proto::{
 };
 use loop_raft_store::machine::HubState;
 use tokio::time::{Instant, timeout_at};
+
+use crate::settings::ChatSettings;
 
 /// Peers that one request may go to: the second one where the first has not asked its script.
 const PEERS_MAX: usize = 2;
@@ -31,8 +34,8 @@ const NOT_TRUSTED: CallError = CallError::NotNow(
 
 /// Where plugins are.
 pub struct Plugins {
-    /// Peers that the operator has named. By their ids: what a peer says of its owner anybody could say.
-    pub peers: Vec<PeerId>,
+    /// This has the peers that the operator has named.
+    pub settings: Live<ChatSettings>,
     /// Whose requests they are.
     pub log: AgreedLog,
     /// The way to peers.
@@ -69,9 +72,14 @@ impl Plugins {
         let allowed: Vec<PeerId> = self.log.read(|state| {
             let is_public = !names_recipient(&call.params)
                 && call.forum.is_none_or(|key| is_for_volunteers(state, key, site));
-            self.peers.iter().copied().filter(|peer| is_public || state.is_trusted(*peer)).collect()
+            self.settings
+                .plugin_peers
+                .iter()
+                .copied()
+                .filter(|peer| is_public || state.is_trusted(*peer))
+                .collect()
         });
-        if allowed.is_empty() && !self.peers.is_empty() {
+        if allowed.is_empty() && !self.settings.plugin_peers.is_empty() {
             return Err(NOT_TRUSTED);
         }
         let peers = able(&self.mesh.presence, &allowed, &holders.unwrap_or_default());

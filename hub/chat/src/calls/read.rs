@@ -108,7 +108,7 @@ impl Calls {
         asked.set_place(forum, self.log.now());
         if call.request.endpoint() == v1::Endpoint::ChatPage {
             // A desk's page has no forum, and its visitors must not meet.
-            let is_assisted = self.log.read(|state| self.assisted_forums.has(state, forum));
+            let is_assisted = self.log.read(|state| self.settings.assisted_forums.has(state, forum));
             asked.set_assisted(is_assisted && call.forum.is_some());
             let has_owner =
                 forum.is_some_and(|forum| self.log.read(|state| owners::owner_of(state, forum).is_some()));

@@ -129,8 +129,8 @@ impl ServerHealth {
     pub fn problem(&self, now: Instant) -> Option<String> {
         if let Some(why) = &self.unreachable {
             return Some(format!(
-                "this hub sends no mail, because it cannot reach the mail server ({why}): look at --smtp-url; `loop-hub doctor` tries \
-                 the way there"
+                "this hub sends no mail, because it cannot reach the mail server ({why}): check --smtp-url, which \
+                 the dashboard and `hubctl config show` display"
             ));
         }
         if let Some((_, why)) = self.failures.refused.as_ref().filter(|(at, _)| now - *at < REFUSAL_SHOWN) {

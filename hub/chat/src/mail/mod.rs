@@ -7,6 +7,7 @@
 //! A link enters the outbox with the request for it, and a site's notification with its message. Notices are made by the leader, a
 //! moment after their message. No request waits for mail. Addresses and texts are never logged.
 
+mod connection;
 mod digest;
 mod digests;
 mod health;
@@ -16,8 +17,11 @@ mod notices;
 mod readers;
 mod retries;
 mod sender;
+mod service;
 mod smtp;
 mod test_mail;
 mod waiting;
 
-pub use sender::{Mailer, MailerParts};
+pub use sender::MailerParts;
+pub use service::MailService;
+pub use test_mail::is_usable;

@@ -37,7 +37,7 @@ use crate::outbox;
 /// So many forums are asked for their subscribers at once.
 const ASKED_AT_ONCE: usize = 32;
 
-const NOTICES: Duty = Duty {
+pub(super) const NOTICES: Duty = Duty {
     name: "notices",
     about: "finds out who is mailed about a message",
     runs_on: RunsOn::Leader,

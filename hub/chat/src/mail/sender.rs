@@ -47,9 +47,10 @@ use super::{
     waiting::{self, CROWDED_FROM, PACE, Ticket, UNADDRESSED, Waiting, note},
 };
 use crate::{
-    accounts::{Links, address},
+    accounts::address,
     config::MailConfig,
     outbox::{self, Outcome},
+    settings::Mailing,
     windows::Windows,
 };
 
@@ -78,12 +79,9 @@ const MAIL: Duty = Duty {
     remedy: Action::TestMail,
 };
 
-/// What mail is sent with.
+/// What mail is sent with, whatever the settings are.
+#[derive(Clone)]
 pub struct MailerParts {
-    /// As the operator wants it.
-    pub config: MailConfig,
-    /// The links in mails.
-    pub links: Arc<Links>,
     /// Whether this hub leads.
     pub raft: HubRaftNode,
     /// What is agreed.
@@ -96,9 +94,9 @@ pub struct MailerParts {
     pub shutdown: CancellationToken,
 }
 
-/// Sends mail while this hub leads.
-pub struct Mailer {
-    config: MailConfig,
+/// Sends mail with one set of settings, while this hub leads.
+pub(super) struct Mailer {
+    pub config: MailConfig,
     raft: HubRaftNode,
     log: AgreedLog,
     readers: Readers,
@@ -151,8 +149,9 @@ impl Work for Shift<'_> {
 
 impl Mailer {
     /// Nothing is sent before [`Self::run`].
-    pub fn new(parts: MailerParts) -> Arc<Self> {
-        let MailerParts { config, links, raft, log, windows, io, shutdown } = parts;
+    pub(super) fn new(Mailing { config, links }: Mailing, parts: MailerParts) -> Arc<Self> {
+        let MailerParts { raft, log, windows, io, shutdown } = parts;
+        links.set_level(log.read(HubState::level));
         let public_url = links.public_url().to_owned();
         // An alert uses these, and Prometheus does not count the first value of a series as an increase.
         for kind in waiting::KINDS.into_iter().chain([DIGEST]) {
@@ -172,16 +171,24 @@ impl Mailer {
         })
     }
 
-    /// Runs for as long as the hub does, and sends nothing after the shutdown.
-    pub fn run(self: Arc<Self>) -> BoxFuture<'static, ()> {
-        Box::pin(async move {
-            let new_shift = || {
-                let digests = Digests::new(self.log.clone(), self.readers.windows.clone());
-                Box::new(Shift { mailer: &self, desk: Desk::new(Instant::now(), digests) }) as Box<dyn Work>
-            };
-            let sending = duties::run(&MAIL, &self.log, &self.raft, &new_shift);
-            join(sending, notices::run(&self.readers, &self.raft, &self.letters.io)).await;
-        })
+    /// Runs until `outdated` resolves and no mail is being handed over. It sends nothing after the shutdown.
+    pub async fn run(&self, outdated: impl Future<Output = ()>) {
+        let new_shift = || {
+            let digests = Digests::new(self.log.clone(), self.readers.windows.clone());
+            Box::new(Shift { mailer: self, desk: Desk::new(Instant::now(), digests) }) as Box<dyn Work>
+        };
+        let sending = duties::run(&MAIL, &self.log, &self.raft, &new_shift);
+        let ended = async {
+            outdated.await;
+            drop(self.under_way.lock().await);
+        };
+        tokio::select! {
+            biased;
+            () = ended => {}
+            _ = join(sending, notices::run(&self.readers, &self.raft, &self.letters.io)) => {}
+        }
+        self.log.duties().forget(&MAIL);
+        self.log.duties().forget(&notices::NOTICES);
     }
 
     /// After the shutdown, waits for a mail that is being handed over.
@@ -191,7 +198,6 @@ impl Mailer {
     }
 
     /// Hands a test mail to the mail server. An error is a sentence for the operator.
-    #[doc(hidden)]
     pub async fn send_test(&self, to: &str) -> Result<(), String> {
         let letter = test_mail::write(&self.letters, to, self.log.now())?;
         let sent = test_mail::send(&self.config, &letter).await;
@@ -204,7 +210,7 @@ impl Mailer {
     }
 
     /// What operators are told while the mail server cannot be reached, or takes no mail.
-    pub fn problem(&self) -> Option<String> {
+    fn problem(&self) -> Option<String> {
         self.health.lock().problem(Instant::now())
     }
 

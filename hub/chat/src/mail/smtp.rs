@@ -1,24 +1,26 @@
 //! One conversation with a mail server, and what its answers mean for a mail. Its words are repeated only without addresses and links.
 
-use std::{error::Error as _, io, time::Duration};
+use std::{io, time::Duration};
 
+use data_encoding::BASE64;
 use lettre::{
     Address, Message,
     address::Envelope,
     transport::smtp::{
-        Error,
-        authentication::{Credentials, DEFAULT_MECHANISMS},
-        client::{AsyncSmtpConnection, TlsParameters},
-        commands::{Data, Mail, Rcpt},
-        extension::{ClientId, Extension, MailBodyParameter, MailParameter},
+        commands::{Data, Ehlo, Mail, Quit, Rcpt, Starttls},
+        extension::{ClientId, MailBodyParameter, MailParameter},
     },
 };
-use loop_net::tls::{Web, is_this_machine};
-use tokio::{task::spawn_blocking, time::timeout};
+use loop_net::{
+    io::BoxedConnection,
+    tls::{Web, is_this_machine},
+};
+use tokio::{net::TcpStream, task::spawn_blocking, time::timeout};
 
+use super::connection::{Connection, Error};
 use crate::{
     config::{Encryption, MailServer},
-    outbox::{Cause, Outcome},
+    outbox::{Cause, MailStep, Outcome},
 };
 
 /// Longest wait for a connection.
@@ -39,21 +41,20 @@ pub(super) struct Answer {
 }
 
 /// A conversation. It ends with the first mail that is not taken.
-pub struct Conversation(AsyncSmtpConnection);
+pub struct Conversation {
+    connection: Connection,
+    /// These are the server's extensions in upper case, each with its parameters.
+    extensions: Vec<String>,
+}
 
 impl Conversation {
     /// Begins one as the machine called `name`. An error: why there is none.
     pub async fn begin(server: &MailServer, name: &str) -> Result<Self, String> {
-        match timeout(ANSWERED_WITHIN, connect(server, name)).await {
-            Ok(Ok(connection)) => Ok(Self(connection)),
-            Ok(Err(Unconnected::Untrusted(why))) => Err(why.to_string()),
-            Ok(Err(Unconnected::Smtp(error))) => {
-                let login =
-                    server.login.iter().flat_map(|(user, password)| [user.as_str(), password.expose()]);
-                Err(reason(&error, &login.collect::<Vec<_>>()))
-            }
-            Err(_) => Err(SILENT.to_owned()),
-        }
+        let connected = timeout(ANSWERED_WITHIN, connect(server, name)).await.map_err(|_| SILENT)?;
+        connected.map_err(|error| {
+            let login = server.login.iter().flat_map(|(user, password)| [user.as_str(), password.expose()]);
+            reason(&error, &login.collect::<Vec<_>>())
+        })
     }
 
     /// Hands over a mail. Returns `None` if it is not known whether the server has it.
@@ -69,23 +70,29 @@ impl Conversation {
 
         // The server cannot have a mail whose text was not sent yet, so a failure up to there is safe to retry.
         let later = Outcome::NotNow(Cause::Receiver);
-        let error = match timeout(ANSWERED_WITHIN, self.announce(envelope, parameters)).await {
+        let (step, error) = match timeout(ANSWERED_WITHIN, self.announce(envelope, parameters)).await {
             Err(_) => return Some(Answer { outcome: later, why: SILENT.to_owned() }),
-            Ok(Err(error)) => error,
-            Ok(Ok(())) => match timeout(ANSWERED_WITHIN, self.0.message(&text)).await.ok()? {
+            Ok(Err(failure)) => failure,
+            Ok(Ok(())) => match timeout(ANSWERED_WITHIN, self.connection.text(&text)).await.ok()? {
                 Ok(_) => return Some(Answer { outcome: Outcome::Delivered, why: String::new() }),
-                Err(error) if error.status().is_some() => error,
+                Err(error @ Error::Negative(_)) => (MailStep::Text, error),
                 Err(_) => return None,
             },
         };
-        // The connection is dropped anyway if the server does not answer.
-        let _ = timeout(CONNECTED_WITHIN, self.0.abort()).await;
+        self.quit().await;
 
-        let said = error.source().map(ToString::to_string).unwrap_or_default();
-        let outcome = error.status().map_or(later, |code| Outcome::of_mail(code.into(), &said));
+        let outcome = match &error {
+            Error::Negative(reply) => Outcome::of_mail(step, reply.code, &reply.text),
+            _ => later,
+        };
         // Some servers name a mailbox without its domain.
         let mailboxes: Vec<&str> = envelope.to().iter().map(Address::user).collect();
-        Some(Answer { outcome, why: reason(&error, &mailboxes) })
+        let mut why = reason(&error, &mailboxes);
+        // Otherwise a full mailbox would count as the recipient's, and the operator would not be told.
+        if step == MailStep::Sender && outcome == Outcome::NotNow(Cause::Unclear) {
+            why.push_str(", about the sender");
+        }
+        Some(Answer { outcome, why })
     }
 
     /// Returns the extensions that a mail needs (RFC 6531, RFC 6152), or its outcome if the server lacks one.
@@ -94,97 +101,155 @@ impl Conversation {
         let is_recipients = envelope.to().iter().any(is_international);
         let mut needed = Vec::new();
         if is_recipients || envelope.from().is_some_and(is_international) {
-            needed.push((Extension::SmtpUtfEight, MailParameter::SmtpUtfEight));
+            needed.push(("SMTPUTF8", MailParameter::SmtpUtfEight));
         }
         if !text.is_ascii() {
-            needed.push((Extension::EightBitMime, MailParameter::Body(MailBodyParameter::EightBitMime)));
+            needed.push(("8BITMIME", MailParameter::Body(MailBodyParameter::EightBitMime)));
         }
-        if needed.iter().any(|(extension, _)| !self.0.server_info().supports_feature(*extension)) {
+        if needed.iter().any(|(extension, _)| !self.offers(extension)) {
             return Err(if is_recipients { Outcome::Gone } else { Outcome::Refused });
         }
         Ok(needed.into_iter().map(|(_, parameter)| parameter).collect())
     }
 
-    /// Sends the commands that precede a mail's text. The library's `send` would not tell at which step it has failed.
-    async fn announce(&mut self, envelope: &Envelope, parameters: Vec<MailParameter>) -> Result<(), Error> {
-        self.0.command(Mail::new(envelope.from().cloned(), parameters)).await?;
+    /// Sends the commands that precede a mail's text. An error comes with the step at which it has occurred.
+    async fn announce(
+        &mut self,
+        envelope: &Envelope,
+        parameters: Vec<MailParameter>,
+    ) -> Result<(), (MailStep, Error)> {
+        let sender = Mail::new(envelope.from().cloned(), parameters);
+        self.connection.command(sender).await.map_err(|error| (MailStep::Sender, error))?;
         for to in envelope.to() {
-            self.0.command(Rcpt::new(to.clone(), Vec::new())).await?;
+            let recipient = Rcpt::new(to.clone(), Vec::new());
+            self.connection.command(recipient).await.map_err(|error| (MailStep::Recipient, error))?;
         }
-        self.0.command(Data).await.map(drop)
+        self.connection.command(Data).await.map(drop).map_err(|error| (MailStep::Text, error))
+    }
+
+    /// Returns whether the server would take a mail from this address. The conversation can only be ended afterwards.
+    pub async fn accepts_sender(&mut self, from: &Address) -> bool {
+        self.connection.command(Mail::new(Some(from.clone()), Vec::new())).await.is_ok()
     }
 
     /// Takes leave.
     pub async fn end(mut self) {
-        // The server finds out by itself.
-        let _ = timeout(CONNECTED_WITHIN, self.0.quit()).await;
+        self.quit().await;
     }
-}
 
-/// Why there is no conversation.
-#[derive(Debug, thiserror::Error)]
-enum Unconnected {
-    #[error(transparent)]
-    Smtp(#[from] Error),
-    #[error(transparent)]
-    Untrusted(#[from] io::Error),
-}
+    async fn quit(&mut self) {
+        // The connection is dropped anyway if the server does not answer.
+        let _ = timeout(CONNECTED_WITHIN, self.connection.command(Quit)).await;
+    }
 
-async fn connect(server: &MailServer, name: &str) -> Result<AsyncSmtpConnection, Unconnected> {
-    let hello = ClientId::Domain(name.to_owned());
-    // The library still checks that the server has the key of its certificate. `check_certificate` does the rest.
-    let unchecked = || {
-        TlsParameters::builder(server.host.clone())
-            .dangerous_accept_invalid_certs(true)
-            .dangerous_accept_invalid_hostnames(true)
-            .build()
-    };
-    let address = (server.host.as_str(), server.port);
-    let open = |tls| AsyncSmtpConnection::connect_tokio1(address, Some(CONNECTED_WITHIN), &hello, tls, None);
-    let from_the_start =
-        if server.encryption == Encryption::FromTheStart { Some(unchecked()?) } else { None };
-    let mut connection = open(from_the_start).await?;
-    match server.encryption {
-        Encryption::FromTheStart => check_certificate(&server.host, connection.certificate_chain()?).await?,
-        Encryption::StartTls => {
-            connection.starttls(unchecked()?, &hello).await?;
-            check_certificate(&server.host, connection.certificate_chain()?).await?;
+    /// Reads the greeting on a new connection, and introduces this hub.
+    async fn open(stream: BoxedConnection, name: &str) -> Result<Self, Error> {
+        let mut connection = Connection::new(stream);
+        connection.reply().await?;
+        Self::introduce(connection, name).await
+    }
+
+    async fn introduce(mut connection: Connection, name: &str) -> Result<Self, Error> {
+        let reply = connection.command(Ehlo::new(ClientId::Domain(name.to_owned()))).await?;
+        Ok(Self { connection, extensions: reply.text.lines().map(str::to_uppercase).collect() })
+    }
+
+    fn offers(&self, extension: &str) -> bool {
+        self.extensions.iter().any(|line| line == extension)
+    }
+
+    /// Changes over to TLS (RFC 3207).
+    async fn start_tls(mut self, tls: &Web, host: &str, name: &str) -> Result<Self, Error> {
+        if !self.offers("STARTTLS") {
+            return Err(io::Error::other("it does not offer STARTTLS").into());
         }
-        Encryption::None if connection.can_starttls() => {
-            // Local servers mostly have self-signed certificates, and plain text would be accepted anyway.
-            if let Err(error) = connection.starttls(unchecked()?, &hello).await {
-                tracing::warn!(why = reason(&error, &[]), "STARTTLS has failed, so mail is sent unencrypted");
-                connection = open(None).await?;
+        self.connection.command(Starttls).await?;
+        let stream = tls.encrypt(host, self.connection.into_stream()).await?;
+        Self::introduce(Connection::new(stream), name).await
+    }
+
+    /// Logs in by RFC 4954.
+    async fn log_in(&mut self, user: &str, password: &str) -> Result<(), Error> {
+        let mechanisms = self.extensions.iter().filter_map(|line| line.strip_prefix("AUTH"));
+        let mechanisms: Vec<&str> = mechanisms.flat_map(|line| line.split([' ', '='])).collect();
+        let encoded = |text: &str| BASE64.encode(text.as_bytes());
+        let lines = if mechanisms.contains(&"PLAIN") {
+            vec![format!("AUTH PLAIN {}", encoded(&format!("\0{user}\0{password}")))]
+        } else if mechanisms.contains(&"LOGIN") {
+            vec!["AUTH LOGIN".to_owned(), encoded(user), encoded(password)]
+        } else {
+            return Err(io::Error::other("it offers no login with a password").into());
+        };
+        for line in lines {
+            // Only the code 334 asks for more.
+            if self.connection.command(format!("{line}\r\n")).await?.code != 334 {
+                return Ok(());
             }
         }
-        Encryption::None => {}
+        Err(io::Error::other("it wants more than a user and a password for the login").into())
     }
-    if !connection.is_encrypted()
-        && !is_this_machine(&format!("{}:{}", server.host.to_lowercase(), server.port))
-    {
-        tracing::warn!("mail with password links goes to another machine unencrypted (--insecure-plaintext)");
-    }
-    if let Some((user, password)) = &server.login {
-        let login = Credentials::new(user.clone(), password.expose().to_owned());
-        connection.auth(DEFAULT_MECHANISMS, &login).await?;
-    }
-    Ok(connection)
 }
 
-/// Judges a mail server's certificate as that of a webhook is judged. Nothing but a greeting has been sent before.
-async fn check_certificate(host: &str, chain: Vec<Vec<u8>>) -> io::Result<()> {
-    let trusted = spawn_blocking(rustls_native_certs::load_native_certs).await?;
-    Web::trusting(trusted.certs).check(host, chain)
+async fn connect(server: &MailServer, name: &str) -> Result<Conversation, Error> {
+    let mut conversation = match server.encryption {
+        Encryption::FromTheStart => {
+            let stream = trusted().await?.encrypt(&server.host, dial(server).await?).await?;
+            Conversation::open(stream, name).await?
+        }
+        Encryption::StartTls => {
+            let plain = Conversation::open(dial(server).await?, name).await?;
+            plain.start_tls(&trusted().await?, &server.host, name).await?
+        }
+        Encryption::None => connect_with_optional_tls(server, name).await?,
+    };
+    if let Some((user, password)) = &server.login {
+        conversation.log_in(user, password.expose()).await?;
+    }
+    Ok(conversation)
+}
+
+async fn connect_with_optional_tls(server: &MailServer, name: &str) -> Result<Conversation, Error> {
+    let mut plain = Conversation::open(dial(server).await?, name).await?;
+    if plain.offers("STARTTLS") {
+        // Local servers mostly have self-signed certificates, and plain text would be accepted anyway.
+        match plain.start_tls(&Web::trusting_anybody(), &server.host, name).await {
+            Ok(encrypted) => return Ok(encrypted),
+            Err(error) => {
+                tracing::warn!(why = reason(&error, &[]), "STARTTLS has failed, so mail is sent unencrypted");
+                plain = Conversation::open(dial(server).await?, name).await?;
+            }
+        }
+    }
+    if !is_this_machine(&format!("{}:{}", server.host.to_lowercase(), server.port)) {
+        tracing::warn!("mail with password links goes to another machine unencrypted (--insecure-plaintext)");
+    }
+    Ok(plain)
+}
+
+/// Tries each address of the server in turn, so that one that is silent leaves time for the others.
+async fn dial(server: &MailServer) -> io::Result<BoxedConnection> {
+    let mut failure = io::Error::other("its name has no address");
+    for address in tokio::net::lookup_host((server.host.as_str(), server.port)).await? {
+        failure = match timeout(CONNECTED_WITHIN, TcpStream::connect(address)).await {
+            Ok(Ok(stream)) => return Ok(Box::new(stream)),
+            Ok(Err(error)) => error,
+            Err(_) => io::Error::other(SILENT),
+        };
+    }
+    Err(failure)
+}
+
+/// A mail server's certificate is judged as that of a webhook is.
+async fn trusted() -> io::Result<Web> {
+    Ok(spawn_blocking(|| Web::trusting(rustls_native_certs::load_native_certs().certs)).await?)
 }
 
 fn reason(error: &Error, secrets: &[&str]) -> String {
-    match error.status() {
-        Some(code) => {
-            let text = error.source().map(ToString::to_string).unwrap_or_default();
-            format!("it says {}", redacted(&code.to_string(), &text, secrets))
+    match error {
+        Error::Negative(reply) => {
+            format!("it says {}", redacted(&reply.code.to_string(), &reply.text, secrets))
         }
-        None if error.is_response() => "what it says is no SMTP".to_owned(),
-        None => error.to_string(),
+        other => other.to_string(),
     }
 }
 
@@ -229,31 +294,67 @@ mod tests {
         assert_eq!(redacted("550", &"é".repeat(1000), &[]).chars().count(), ANSWER_CHARS_MAX);
     }
 
-    #[tokio::test]
-    async fn a_broken_connection_is_retried_unless_the_server_may_have_the_text() {
+    /// Hands a mail to a server that gives these answers and then hangs up. Returns the outcome, and the commands that the server has got.
+    async fn converse(answers: &[&str], login: Option<(&str, &str)>) -> (Option<Outcome>, String) {
         use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let letter =
-            Message::builder().from("a@example.org".parse().unwrap()).to("b@example.org".parse().unwrap());
-        let letter = letter.body("hello".to_owned()).unwrap();
-        let answers = ["220 here\r\n", "250 hello\r\n", "250 from\r\n", "250 to\r\n", "354 go on\r\n"];
-        for (answered, expected) in [(3, Some(Outcome::NotNow(Cause::Receiver))), (5, None)] {
-            let server = async {
-                let mut stream = BufReader::new(listener.accept().await.unwrap().0);
-                for answer in &answers[..answered] {
-                    stream.write_all(answer.as_bytes()).await.unwrap();
-                    stream.read_line(&mut String::new()).await.unwrap();
-                }
+        let server = async {
+            let mut stream = BufReader::new(listener.accept().await.unwrap().0);
+            let mut received = String::new();
+            for answer in answers {
+                stream.write_all(format!("{answer}\r\n").as_bytes()).await.unwrap();
+                let end = if answer.starts_with("354") { "\r\n.\r\n" } else { "\r\n" };
+                while stream.read_line(&mut received).await.unwrap() > 0 && !received.ends_with(end) {}
+            }
+            received
+        };
+        let client = async {
+            let settings = MailServer {
+                host: "127.0.0.1".to_owned(),
+                port: listener.local_addr().unwrap().port(),
+                encryption: Encryption::None,
+                login: login.map(|(user, password)| (user.to_owned(), password.to_owned().into())),
             };
-            let client = async {
-                let hello = ClientId::Domain("hub".to_owned());
-                let address = listener.local_addr().unwrap();
-                let connection = AsyncSmtpConnection::connect_tokio1(address, None, &hello, None, None).await;
-                Conversation(connection.unwrap()).hand_over(&letter).await
-            };
-            let ((), answer) = tokio::join!(server, client);
-            assert_eq!(answer.map(|answer| answer.outcome), expected);
+            let letter = Message::builder().from("a@example.org".parse().unwrap());
+            let letter = letter.to("b@example.org".parse().unwrap()).body("hello".to_owned()).unwrap();
+            let answer = Conversation::begin(&settings, "hub").await.unwrap().hand_over(&letter).await;
+            answer.map(|answer| answer.outcome)
+        };
+        tokio::join!(client, server)
+    }
+
+    #[tokio::test]
+    #[rustfmt::skip]
+    async fn a_reply_is_judged_by_the_step_that_got_it() {
+        const UNKNOWN: &str = "550 Request failed; Mailbox unavailable";
+        // The steps are the greeting, EHLO, MAIL, RCPT, DATA and the text.
+        for (answers, expected) in [
+            (&["220", "250", "250", "250", "354", "250"][..], Some(Outcome::Delivered)),
+            (&["220", "250", UNKNOWN],                        Some(Outcome::Refused)),
+            (&["220", "250", "250", UNKNOWN],                 Some(Outcome::Gone)),
+            (&["220", "250", "250", "250", UNKNOWN],          Some(Outcome::Refused)),
+            (&["220", "250", "250", "250", "354", UNKNOWN],   Some(Outcome::Refused)),
+            (&["220", "250", "250", "250", "354", "451"],     Some(Outcome::NotNow(Cause::Unclear))),
+            // A broken connection is retried, unless the server may have the text.
+            (&["220", "250", "250"],                          Some(Outcome::NotNow(Cause::Receiver))),
+            (&["220", "250", "250", "250", "354"],            None),
+        ] {
+            assert_eq!(converse(answers, None).await.0, expected, "{answers:?}");
+        }
+    }
+
+    #[tokio::test]
+    async fn a_login_uses_a_mechanism_that_the_server_offers() {
+        for (answers, expected) in [
+            (&["220", "250-here\r\n250 AUTH LOGIN PLAIN", "235"][..], "AUTH PLAIN AGFubgBwdw==\r\nMAIL"),
+            (
+                &["220", "250-here\r\n250 auth=login", "334", "334", "235"],
+                "AUTH LOGIN\r\nYW5u\r\ncHc=\r\nMAIL",
+            ),
+        ] {
+            let (_, received) = converse(answers, Some(("ann", "pw"))).await;
+            assert!(received.contains(expected), "{received}");
         }
     }
 }

@@ -19,7 +19,7 @@ const ANSWERED_WITHIN: Duration = Duration::from_secs(25);
 
 const SUBJECT: &str = "Test mail from loop-server-p2p";
 const NO_ANSWER: &str =
-    "the mail server has not answered in time, so the mail may not arrive: check --smtp-url";
+    "the mail server has not answered in time, so the mail may not arrive: check the mail settings";
 
 pub(super) fn write(letters: &Letters, to: &str, now: HubTime) -> Result<Message, String> {
     let text = format!(
@@ -30,11 +30,22 @@ pub(super) fn write(letters: &Letters, to: &str, now: HubTime) -> Result<Message
     letter.ok_or_else(|| "mail cannot be sent to this address".to_owned())
 }
 
+/// Returns whether the server of these settings accepts their login and their sender. No mail is sent.
+pub async fn is_usable(config: &MailConfig) -> bool {
+    let trial = async {
+        let mut conversation = Conversation::begin(&config.server, config.from.email.domain()).await.ok()?;
+        let accepts = conversation.accepts_sender(&config.from.email).await;
+        conversation.end().await;
+        Some(accepts)
+    };
+    timeout(ANSWERED_WITHIN, trial).await == Ok(Some(true))
+}
+
 pub(super) async fn send(config: &MailConfig, letter: &Message) -> Result<(), String> {
     let exchange = async {
         let mut conversation = Conversation::begin(&config.server, config.from.email.domain())
             .await
-            .map_err(|why| format!("the mail server cannot be reached ({why}): check --smtp-url"))?;
+            .map_err(|why| format!("the mail server cannot be reached ({why}): check the mail settings"))?;
         let answer = conversation.hand_over(letter).await.ok_or(NO_ANSWER)?;
         conversation.end().await;
         match answer.outcome {

@@ -23,6 +23,15 @@ pub(crate) enum Cause {
     Unclear,
 }
 
+/// The part of a mail to which a mail server has replied.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum MailStep {
+    Sender,
+    Recipient,
+    /// The server has accepted both addresses before.
+    Text,
+}
+
 impl Outcome {
     /// By RFC 9110 and Standard Webhooks.
     pub const fn of_webhook(status: u16) -> Self {
@@ -51,8 +60,8 @@ impl Outcome {
 
     /// By RFC 5321 and RFC 3463. `text` is what follows the code.
     ///
-    /// Only an answer that clearly blames the recipient is `Gone`, because that one tells no operator.
-    pub fn of_mail(code: u16, text: &str) -> Self {
+    /// Only an answer to the recipient's address that clearly blames it is `Gone`, because that one tells no operator.
+    pub fn of_mail(step: MailStep, code: u16, text: &str) -> Self {
         const UNKNOWN: [&str; 7] = [
             "unknown",
             "no such",
@@ -86,6 +95,7 @@ impl Outcome {
             (..500, _) | (_, Some("2.2")) => Self::NotNow(Cause::Unclear),
             // Gmail and Microsoft 365 report their daily limits with permanent codes.
             _ if says(&TEMPORARY) => Self::NotNow(Cause::Unclear),
+            _ if step != MailStep::Recipient => Self::Refused,
             // Postfix names a `relay recipient table` that lacks the address.
             (_, Some("1.1" | "1.2" | "1.3" | "1.6" | "1.10" | "2.1")) if !says(&["sender"]) => Self::Gone,
             // Exchange.
@@ -167,7 +177,11 @@ mod tests {
             (552, "5.3.4 Message too big",                                                     Refused),
             (599, "",                                                                          Refused),
         ] {
-            assert_eq!(Outcome::of_mail(code, text), outcome, "{code} {text}");
+            assert_eq!(Outcome::of_mail(MailStep::Recipient, code, text), outcome, "{code} {text}");
+            let elsewhere = if outcome == Gone { Refused } else { outcome };
+            for step in [MailStep::Sender, MailStep::Text] {
+                assert_eq!(Outcome::of_mail(step, code, text), elsewhere, "{step:?} {code} {text}");
+            }
         }
     }
 

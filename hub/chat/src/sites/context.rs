@@ -108,7 +108,7 @@ impl<'a> Context<'a> {
         let left = left.filter(|_| mailbox.is_some_and(|mailbox| !mailbox.is_account));
         let of_account = || mailbox.map(|mailbox| mailbox.email.to_owned()).unwrap_or_default();
         v1::MailStatus {
-            available: self.calls.sends_mail && topics.is_some(),
+            available: self.calls.sends_mail() && topics.is_some(),
             email: left.map_or_else(of_account, told_address),
             confirmed: mailbox.is_some_and(|mailbox| mailbox.is_confirmed),
             refused: mailbox.is_some_and(|mailbox| mailbox.is_refused),

@@ -122,7 +122,7 @@ pub(super) async fn set_reply_to(cx: &Context<'_>, asked: v1::ReplyAddress) -> R
     }
 
     let email = address(&asked.email)?;
-    if !cx.calls.sends_mail {
+    if !cx.calls.sends_mail() {
         return Err(SiteError::Conflict("this server sends no mail".to_owned()));
     }
     let pending = !before.is_some_and(|before| before.is_confirmed && before.email == email);
@@ -163,7 +163,7 @@ async fn ask_to_confirm(
 
 /// A first message costs a newcomer more than a session does, so only those who have written can have a mail sent.
 fn check_asker(cx: &Context<'_>, state: &HubState, site: Scope, user: u32) -> Result<(), SiteError> {
-    if !cx.calls.sends_mail || cx.role == SiteRole::Visitor && state.mail_topics(site, user).is_none() {
+    if !cx.calls.sends_mail() || cx.role == SiteRole::Visitor && state.mail_topics(site, user).is_none() {
         return Err(SiteError::Conflict("this site sends no mail".to_owned()));
     }
     if let Err(denial @ (Denial::Banned(_) | Denial::OtherSite)) = visitors::standing(cx, state, site, true) {

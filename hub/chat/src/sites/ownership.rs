@@ -113,7 +113,7 @@ fn first_extras(cx: &Context<'_>, owner: u32) -> Option<v1::SiteExtras> {
         (state.level() >= level::SITE_EXTRAS).then(|| v1::SiteExtras {
             theme: "page".to_owned(),
             // Whoever has signed up at a hub with a mail server has got the link already.
-            awaits_welcome: !cx.calls.sends_mail && needs_welcome(state, owner),
+            awaits_welcome: !cx.calls.sends_mail() && needs_welcome(state, owner),
             ..Default::default()
         })
     })
@@ -148,7 +148,7 @@ pub(super) fn list(cx: &Context<'_>, asked: v1::ListPage) -> Reply {
             sites,
             more,
             policy: Some(policy(cx, state)),
-            sends_mail: cx.calls.sends_mail,
+            sends_mail: cx.calls.sends_mail(),
             ..Default::default()
         })
     })

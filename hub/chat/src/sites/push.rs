@@ -117,7 +117,7 @@ fn retirement(state: &HubState) -> v1::WebhookDelivery {
 pub(super) async fn subscribe(cx: &Context<'_>, asked: v1::SubscribePush) -> Reply {
     let caller = Caller::of(cx)?;
     let invalid = |why: &str| SiteError::Invalid(why.to_owned());
-    webhooks::check_url(&asked.endpoint, &cx.calls.webhook_networks).map_err(|why| match why {
+    webhooks::check_url(&asked.endpoint, &cx.calls.settings.webhook_networks).map_err(|why| match why {
         UrlError::NotPublic => invalid(
             "pushes go only to public addresses, unless the operator allows others with --webhook-networks",
         ),

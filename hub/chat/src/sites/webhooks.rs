@@ -21,7 +21,7 @@ const NO_WEBHOOK: SiteError = SiteError::NotFound("the site has no such webhook"
 
 pub(super) async fn create(cx: &Context<'_>, asked: v1::CreateWebhook) -> Reply {
     let edit = |site: &mut v1::SiteRecord| {
-        let url = webhooks::check_url(&asked.url, &cx.calls.webhook_networks);
+        let url = webhooks::check_url(&asked.url, &cx.calls.settings.webhook_networks);
         let url = url.map_err(|why| SiteError::Invalid(why.to_string()))?;
         let topics = v1::Topics { replies: false, ..asked.topics.unwrap_or(v1::Topics::DEFAULT) };
         if topics == v1::Topics::default() {

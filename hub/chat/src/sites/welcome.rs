@@ -30,11 +30,10 @@ const WELCOME: Duty = Duty {
     remedy: Action::ReadLog,
 };
 
-/// Runs for as long as the hub does, if that has a mail server.
+/// Runs for as long as the hub does, from the moment when mail is set up.
 pub(super) async fn run(calls: &Calls, raft: &HubRaftNode) {
-    if calls.sends_mail {
-        duties::run(&WELCOME, &calls.log, raft, &|| Box::new(Welcome(calls)) as Box<dyn Work>).await;
-    }
+    calls.settings.wait_for(|settings| settings.mail.is_some()).await;
+    duties::run(&WELCOME, &calls.log, raft, &|| Box::new(Welcome(calls)) as Box<dyn Work>).await;
 }
 
 struct Welcome<'a>(&'a Calls);
@@ -44,8 +43,8 @@ impl Work for Welcome<'_> {
     fn pass(&mut self) -> BoxFuture<'_, Result<(), Failure>> {
         Box::pin(async {
             match self.0.log.read(|state| state.sites().extras().awaiting_welcome().next()) {
-                Some(site) => welcome(self.0, site).await.map_err(Failure::retry),
-                None => Ok(()),
+                Some(site) if self.0.sends_mail() => welcome(self.0, site).await.map_err(Failure::retry),
+                _ => Ok(()),
             }
         })
     }

@@ -67,22 +67,25 @@ fn failed(error: impl Into<Box<dyn Error + Send + Sync>>) -> PostError {
 
 pub(super) struct Client {
     io: Io,
-    allowed: Arc<[IpNetwork]>,
     /// Loaded with the first webhook, which most hubs never have.
     web: OnceCell<Web>,
 }
 
 impl Client {
-    pub fn new(io: Io, allowed: Arc<[IpNetwork]>) -> Self {
+    pub fn new(io: Io) -> Self {
         let patient = io.clone();
         let io = io.with_dial(Arc::new(move |authority| {
             let io = patient.clone();
             Box::pin(async move { timeout(CONNECTED_WITHIN, io.dial(authority)).await? })
         }));
-        Self { io, allowed, web: OnceCell::new() }
+        Self { io, web: OnceCell::new() }
     }
 
-    pub async fn post(&self, Post { url, headers, body }: Post) -> Result<Answer, PostError> {
+    pub async fn post(
+        &self,
+        Post { url, headers, body }: Post,
+        allowed: &[IpNetwork],
+    ) -> Result<Answer, PostError> {
         let url = Url::parse(&url).map_err(failed)?;
         let request = Request::post(&url[Position::BeforePath..Position::AfterQuery])
             .header(HOST, &url[Position::BeforeHost..Position::AfterPort])
@@ -90,7 +93,7 @@ impl Client {
         let request = headers.iter().fold(request, |request, (name, value)| request.header(*name, value));
         let request = request.body(Full::new(Bytes::from(body))).map_err(failed)?;
         let asked = async {
-            let mut server = self.connect(&url).await?;
+            let mut server = self.connect(&url, allowed).await?;
             let answer = server.ask(request).await.map_err(failed)?;
             Ok(Answer {
                 status: answer.status(),
@@ -101,12 +104,12 @@ impl Client {
         timeout(ANSWER_WITHIN, asked).await.map_err(|_| PostError::Timeout)?
     }
 
-    async fn connect(&self, url: &Url) -> Result<WebServer<Full<Bytes>>, PostError> {
+    async fn connect(&self, url: &Url, allowed: &[IpNetwork]) -> Result<WebServer<Full<Bytes>>, PostError> {
         let (host, port) = url.host_str().zip(url.port_or_known_default()).ok_or(PostError::NoAddress)?;
         let is_https = url.scheme() == "https";
         let resolved = lookup_host(format!("{host}:{port}")).await.map_err(|_| PostError::NoAddress)?;
         let addresses: Vec<SocketAddr> =
-            resolved.filter(|one| may_call(one.ip(), is_https, &self.allowed)).collect();
+            resolved.filter(|one| may_call(one.ip(), is_https, allowed)).collect();
         let mut error = PostError::NoAddress;
         for address in addresses {
             // The name is not resolved a second time, when it could lead elsewhere.
@@ -144,7 +147,7 @@ mod tests {
         let post = |url| Post { url, headers: Vec::new(), body: Vec::new() };
         for scheme in ["http", "https"] {
             let url = format!("{scheme}://localhost:{port}/");
-            let refused = Client::new(Io::system(), [].into()).post(post(url)).await;
+            let refused = Client::new(Io::system()).post(post(url), &[]).await;
             assert!(matches!(refused, Err(PostError::NoAddress)), "{refused:?}");
         }
         let receiver = async {
@@ -158,9 +161,10 @@ mod tests {
                 .unwrap();
             stream
         };
-        let client = Client::new(Io::system(), ["127.0.0.1".parse().unwrap()].into());
+        let client = Client::new(Io::system());
+        let allowed = ["127.0.0.1".parse().unwrap()];
         let url = format!("http://localhost:{port}/allowed?a=1#b");
-        let (answer, _stream) = tokio::join!(client.post(post(url)), receiver);
+        let (answer, _stream) = tokio::join!(client.post(post(url), &allowed), receiver);
         assert_eq!(answer.unwrap().status, StatusCode::TEMPORARY_REDIRECT);
     }
 }

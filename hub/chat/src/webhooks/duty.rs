@@ -28,19 +28,13 @@ const WEBHOOKS: Duty = Duty {
     remedy: Action::CheckDuties,
 };
 
-/// Delivers events while this hub leads, for as long as it runs. Links in them begin with `base_url`.
-pub fn run(calls: Arc<Calls>, raft: HubRaftNode, io: Io, base_url: String) -> BoxFuture<'static, ()> {
+/// Delivers events while this hub leads, for as long as it runs.
+pub fn run(calls: Arc<Calls>, raft: HubRaftNode, io: Io) -> BoxFuture<'static, ()> {
     Box::pin(async move {
-        let sender = Arc::new(Sender::new(calls.clone(), io, base_url.clone()));
+        let sender = Arc::new(Sender::new(calls.clone(), io));
         let new_term = || {
             let health = DeliveryHealth::default();
-            Box::new(Term {
-                calls: &calls,
-                sender: &sender,
-                base_url: &base_url,
-                tasks: BTreeMap::new(),
-                health,
-            }) as Box<dyn Work>
+            Box::new(Term { calls: &calls, sender: &sender, tasks: BTreeMap::new(), health }) as Box<dyn Work>
         };
         duties::run(&WEBHOOKS, &calls.log, &raft, &new_term).await;
     })
@@ -50,7 +44,6 @@ pub fn run(calls: Arc<Calls>, raft: HubRaftNode, io: Io, base_url: String) -> Bo
 struct Term<'a> {
     calls: &'a Calls,
     sender: &'a Arc<Sender>,
-    base_url: &'a str,
     tasks: BTreeMap<Queue, AbortOnDropHandle<()>>,
     health: DeliveryHealth,
 }
@@ -76,6 +69,11 @@ impl Term<'_> {
                 self.tasks.entry(queue).or_insert_with(|| AbortOnDropHandle::new(tokio::spawn(serve)));
             }
         }
-        self.health.outcome(&sites, self.base_url, self.calls.log.now().seconds(), Instant::now())
+        self.health.outcome(
+            &sites,
+            &self.calls.settings.public_url,
+            self.calls.log.now().seconds(),
+            Instant::now(),
+        )
     }
 }

@@ -60,7 +60,6 @@ pub(super) struct Sender {
     calls: Arc<Calls>,
     client: Client,
     io: Io,
-    base_url: String,
     tokens: Tokens,
     paces: Buckets<Queue>,
     working: Semaphore,
@@ -178,12 +177,11 @@ impl Cursor {
 }
 
 impl Sender {
-    pub(super) fn new(calls: Arc<Calls>, io: Io, base_url: String) -> Self {
+    pub(super) fn new(calls: Arc<Calls>, io: Io) -> Self {
         Self {
-            client: Client::new(io.clone(), calls.webhook_networks.clone()),
+            client: Client::new(io.clone()),
             calls,
             io,
-            base_url,
             tokens: Tokens::new(),
             paces: Buckets::new(PACES_MAX),
             working: Semaphore::new(REQUESTS_MAX),
@@ -272,7 +270,7 @@ impl Sender {
                 log.propose(Body::ChangeSites(change), PROPOSE_WITHIN).await?;
             }
         }
-        let (store, remove) = log.read(|state| results.changes(state, now, self.calls.sends_mail));
+        let (store, remove) = log.read(|state| results.changes(state, now, self.calls.sends_mail()));
         outbox::remove(log, queue.site, &remove, store).await
     }
 
@@ -379,7 +377,8 @@ impl Sender {
         notification: &v1::Notification,
         subject: Option<Subject>,
     ) -> Attempt {
-        let (site, base_url, now_s) = (event.scope, &*self.base_url, self.calls.log.now().seconds());
+        let (site, base_url, now_s) =
+            (event.scope, &*self.calls.settings.public_url, self.calls.log.now().seconds());
         let site_name =
             self.calls.log.read(|state| Some(state.sites().site(site)?.settings.as_ref()?.name.clone()));
         let site_name = site_name.as_deref().unwrap_or_default();
@@ -409,7 +408,7 @@ impl Sender {
             }
         };
 
-        match self.client.post(post).await {
+        match self.client.post(post, &self.calls.settings.webhook_networks).await {
             Ok(answer) => match to {
                 Receiver::Webhook(hook) => Attempt::of_webhook(&hook.url, &answer),
                 Receiver::Device { .. } => Attempt::of_push(&answer),

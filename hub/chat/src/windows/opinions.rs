@@ -23,7 +23,7 @@ use loop_hub_fleet::{
     mesh::{Mesh, rows::PeerRows},
     placement::balance::{Home, Policy},
 };
-use loop_net::{io::Io, seldom::Seldom};
+use loop_net::{io::Io, live::Live, seldom::Seldom};
 use loop_proto::{
     breakage::{self, Breakage},
     ids::{ForumId, PeerId},
@@ -70,7 +70,7 @@ pub struct Opinions {
     mesh: Mesh,
     log: AgreedLog,
     io: Io,
-    policy: Policy,
+    policy: Live<Policy>,
     trust: Mutex<Trust>,
     disbelieved: Mutex<Disbelieved>,
     said: Mutex<Said>,
@@ -80,7 +80,7 @@ pub struct Opinions {
 
 impl Opinions {
     /// Nobody is known yet. `policy` says who has been there for long enough to speak against others.
-    pub fn new(mesh: Mesh, log: AgreedLog, io: Io, policy: Policy) -> Self {
+    pub fn new(mesh: Mesh, log: AgreedLog, io: Io, policy: Live<Policy>) -> Self {
         let rows = PeerRows::new(mesh.clone(), io.clone());
         let (trust, disbelieved, said, since) = Default::default();
         Self { rows, mesh, log, io, policy, trust, disbelieved, said, since }

@@ -143,6 +143,11 @@ impl Duties {
         self.0.lock().values().filter_map(|record| record.problem(now)).collect()
     }
 
+    /// Removes a duty that this hub has stopped running, so that it does not become overdue.
+    pub fn forget(&self, duty: &Duty) {
+        self.0.lock().remove(duty.name);
+    }
+
     /// Adds a duty. The returned signal asks for a pass ahead of its time.
     pub(crate) fn register(&self, duty: &'static Duty) -> Arc<Notify> {
         let requested = Arc::new(Notify::new());

@@ -1,6 +1,7 @@
 //! The command line of `hubctl`.
 
 pub mod archive;
+pub mod config;
 pub mod confine;
 pub mod device;
 pub mod erase;
@@ -20,6 +21,7 @@ use loop_proto::problems::Kind;
 
 use self::{
     archive::ArchiveCommand,
+    config::ConfigCommand,
     confine::ConfineCommand,
     device::DeviceCommand,
     erase::EraseCommand,
@@ -129,6 +131,9 @@ pub enum DataCommand {
     /// Invite academics' devices to the closed circle, list and ban them, and delist papers
     #[command(subcommand)]
     Device(DeviceCommand),
+    /// Show or change the options that hold for all hubs, such as the mail settings
+    #[command(subcommand)]
+    Config(ConfigCommand),
     /// List the hubs' background duties, such as erasure, mail and the archive, with their last success and error
     Duties,
     /// End a problem that you have decided to live with. It comes back if its cause does

@@ -119,6 +119,7 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
             Command::Erase(DataCommand::Confine(command)) => self.confine(command).await,
             Command::Erase(DataCommand::Device(command)) => self.device(command).await,
             Command::Erase(DataCommand::Archive(command)) => self.archive(command).await,
+            Command::Erase(DataCommand::Config(command)) => self.config(command).await,
             Command::Erase(DataCommand::Duties) => self.duties().await,
             Command::Erase(DataCommand::Accept { problem }) => self.accept(*problem).await,
             Command::Erase(DataCommand::Check) => self.check().await,

@@ -13,6 +13,7 @@ mod bounds;
 mod changed;
 mod check;
 mod clock;
+mod config;
 mod confinement;
 mod content;
 mod decrypted;
@@ -64,6 +65,7 @@ pub use changed::{
 };
 pub use check::CheckView;
 pub use clock::ClockView;
+pub use config::{ConfigView, TestMailView};
 pub use confinement::ConfinementView;
 pub use content::{Change, ContentView, DownloadsView, PublishedView, RemovedView};
 pub use devices::DevicesView;

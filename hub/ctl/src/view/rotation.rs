@@ -111,7 +111,7 @@ impl RotationView {
             }),
             is_all.then(|| "If an administrator has left, look for what they have added, as the manual's page \"After a leak\" describes.".to_owned()),
             (!options.is_empty())
-                .then(|| format!("Change the secrets in {} on each hub.", options.join(" and "))),
+                .then(|| format!("Change the secrets in {}, wherever you have set them.", options.join(" and "))),
             Some(
                 "Make a new backup now, because the older ones lack the new key: `hubctl backup DIR`."
                     .to_owned(),

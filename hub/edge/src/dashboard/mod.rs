@@ -191,6 +191,7 @@ impl Dashboard {
             "/api/live" => self.live(parts),
             "/api/history" => answer::json(StatusCode::OK, self.recorder.history(&*self.env)),
             "/api/invitations" => respond(setup::invitations(&*self.desk).await),
+            "/api/mail/settings" => respond(setup::mail_settings(&*self.desk).await),
             "/api/hosting" => respond(setup::hosting(&*self.desk)),
             "/api/quotas" => respond(setup::quotas(&*self.desk)),
             "/api/forum" => respond(self.forum_by_id(parts)),
@@ -225,7 +226,7 @@ impl Dashboard {
                 }
             }
             "/api/site" | "/api/archive" | "/api/archive/key" | "/api/invite" | "/api/revoke"
-            | "/api/mail" | "/api/hosting" | "/api/password" | "/api/quota" => {
+            | "/api/mail" | "/api/mail/settings" | "/api/hosting" | "/api/password" | "/api/quota" => {
                 let outcome = setup::run_step(&*self.desk, path, &parts.headers, form).await;
                 self.newest.forget().await;
                 respond(outcome)

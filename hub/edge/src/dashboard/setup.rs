@@ -1,5 +1,7 @@
 //! Translates the JSON of the set-up checklist into calls of [`Setup`]. All rules are behind that trait.
 
+use std::collections::BTreeMap;
+
 use http::HeaderMap;
 use loop_net::join_code::names_only_this_machine;
 use loop_proto::v1;
@@ -11,6 +13,8 @@ use super::{orders::require_json, view};
 use crate::gateway::{desk::Desk, setup::Setup};
 
 const DAY_MS: u64 = 24 * 3_600_000;
+/// The dashboard shows and changes only these options of the cluster.
+const MAIL_OPTIONS: [&str; 3] = ["smtp-url", "mail-from", "public-url"];
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -93,6 +97,7 @@ pub async fn run_step(
         "/api/invite" => invite(setup, parse(body)?).await?,
         "/api/revoke" => setup.revoke_invitation(parse::<RevokeForm>(body)?.code).await.map(done)?,
         "/api/mail" => setup.send_test_mail(parse::<MailForm>(body)?.to).await.map(done)?,
+        "/api/mail/settings" => configure_mail(setup, parse(body)?).await?,
         "/api/hosting" => {
             setup.choose_hosting(parse::<HostingForm>(body)?.serve == Serve::Anybody).await.map(done)?
         }
@@ -139,6 +144,21 @@ async fn invite(setup: &dyn Setup, form: InviteForm) -> Result<Value, Status> {
         "expires_at_ms": info.expires_at_ms,
         "is_local": names_only_this_machine(&made.code),
     }))
+}
+
+/// Sets the given options, where `null` asks for the default. Returns the mail settings without their password.
+async fn configure_mail(setup: &dyn Setup, form: BTreeMap<String, Option<String>>) -> Result<Value, Status> {
+    if !form.keys().all(|name| MAIL_OPTIONS.contains(&name.as_str())) {
+        return Err(Status::invalid_argument(format!("the mail settings are {}", MAIL_OPTIONS.join(", "))));
+    }
+    let changes = form.into_iter().map(|(name, value)| v1::OptionChange { name, value }).collect();
+    let options = setup.configure(changes).await?.options.into_iter();
+    let of_mail = options.filter(|option| MAIL_OPTIONS.contains(&option.name.as_str()));
+    Ok(of_mail.map(|option| (option.name, option.value)).collect())
+}
+
+pub async fn mail_settings(desk: &dyn Desk) -> Result<Vec<u8>, Status> {
+    Ok(view::json(&configure_mail(service(desk)?, BTreeMap::new()).await?))
 }
 
 pub fn hosting(desk: &dyn Desk) -> Result<Vec<u8>, Status> {

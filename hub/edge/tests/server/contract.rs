@@ -293,7 +293,10 @@ async fn what_does_not_exist_or_is_not_allowed_says_so() {
 
 #[tokio::test]
 async fn a_plugins_script_is_asked_as_a_task_is_told_and_what_it_says_is_data() {
-    let config = HttpConfig { plugins: true, ..HttpConfig::default() };
+    let config = HttpConfig {
+        offers: loop_hub_edge::Offers { plugins: true, ..Default::default() }.into(),
+        ..HttpConfig::default()
+    };
     let server = start(config, |_| Ok(Answer::html("jQuery1_2({\"a\":1});".into()))).await;
     let path = format!("/api/plugins/help/say.php?callback=jQuery1_2&ses={SESSION}&passcode=f");
     let headers = [("Content-Type", "application/x-www-form-urlencoded")];

@@ -3,6 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use loop_hub_consensus::{log::AgreedLog, raft::HubRaftNode};
+use loop_net::live::Live;
 use loop_raft_store::log_store::Sink;
 use tokio_util::sync::CancellationToken;
 
@@ -16,7 +17,7 @@ pub(super) const TRIED_FOR: Duration = Duration::from_secs(2);
 #[derive(Clone)]
 pub struct LeaderContext {
     /// What its operator has chosen.
-    pub config: Arc<FleetConfig>,
+    pub config: Live<FleetConfig>,
     /// Whether it leads.
     pub raft: HubRaftNode,
     /// What is agreed, and the way to change it.

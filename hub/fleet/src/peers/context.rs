@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use loop_hub_consensus::log::{AgreedLog, TaskIndex};
-use loop_net::{io::Io, traces::Traces};
+use loop_net::{io::Io, live::Live, traces::Traces};
 use loop_raft_store::log_store::Sink;
 use tokio_util::sync::CancellationToken;
 
@@ -19,7 +19,7 @@ use crate::{
 #[derive(Clone)]
 pub struct PeersContext {
     /// What its operator has chosen.
-    pub config: Arc<FleetConfig>,
+    pub config: Live<FleetConfig>,
     /// The outside.
     pub io: Io,
     /// What is agreed, and the way to change it.

@@ -4,6 +4,7 @@ use std::{cmp::Reverse, collections::BTreeMap, sync::Arc, time::Duration};
 
 use loop_atomjump::Fallback;
 use loop_hub_consensus::log::AgreedLog;
+use loop_net::live::Live;
 use loop_proto::ids::{ForumId, PeerId};
 use loop_raft_store::machine::{Holdings, HubState, Peer, PeerState};
 use parking_lot::Mutex;
@@ -40,7 +41,7 @@ impl From<&PeerLocation> for PeerLoad {
 pub struct Placement {
     log: AgreedLog,
     presence: Arc<Presence>,
-    policy: Policy,
+    policy: Live<Policy>,
     counts: Mutex<Counts>,
 }
 
@@ -68,7 +69,7 @@ struct Candidate {
 
 impl Placement {
     /// By the operator's choices in `policy`.
-    pub fn new(policy: Policy, log: AgreedLog, presence: Arc<Presence>) -> Self {
+    pub fn new(policy: Live<Policy>, log: AgreedLog, presence: Arc<Presence>) -> Self {
         Self { log, presence, policy, counts: Mutex::default() }
     }
 

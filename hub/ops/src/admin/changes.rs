@@ -262,7 +262,7 @@ pub(super) async fn propose<C: Change>(
 }
 
 /// A new group takes a few round trips to reach its feature level, and refuses most changes until then.
-async fn wait_until_founded(cx: &AdminContext) {
+pub(super) async fn wait_until_founded(cx: &AdminContext) {
     let until = Instant::now() + FRESH_WITHIN;
     let is_starting = || cx.log.read(|state| !state.is_founded() && state.level() < cx.config.known_level);
     while is_starting() && !runs_older_hub(cx, cx.config.known_level.into()) && Instant::now() < until {

@@ -8,9 +8,9 @@ use loop_hub_fleet::{
     config::FleetConfig, content::Content, leader::PlanBoard, mesh::Mesh, peers::Allowance,
     placement::Placement, transfer::Transfer,
 };
-use loop_hub_gateway::chat_admin::ChatAdmin;
+use loop_hub_gateway::{chat_admin::ChatAdmin, configurable::Configurable};
 use loop_hub_projection::Projection;
-use loop_net::{io::Io, tls::GroupKey};
+use loop_net::{io::Io, live::Live, tls::GroupKey};
 use tokio_util::sync::CancellationToken;
 
 use super::guard::Guard;
@@ -22,7 +22,9 @@ pub struct AdminContext {
     /// How this hub takes part in its group.
     pub config: Arc<ConsensusConfig>,
     /// How it treats peers.
-    pub fleet: Arc<FleetConfig>,
+    pub fleet: Live<FleetConfig>,
+    /// The options that have one value for all hubs.
+    pub configuration: Arc<dyn Configurable>,
     /// Who is an operator.
     pub guard: Guard,
     /// By what peers know the hubs; `None`: these speak no TLS.

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use loop_hub_consensus::log::{AgreedLog, PROPOSE_WITHIN, ProposeError};
-use loop_net::{callers::OverTls, join_code::hash_of_hub_token, secret::Secret};
+use loop_net::{callers::OverTls, join_code::hash_of_hub_token, live::Live, secret::Secret};
 use loop_proto::{
     credentials,
     v1::{
@@ -24,7 +24,7 @@ pub struct Enrolment {
     /// Where this hub accepts other hubs.
     pub hub_addr: String,
     /// The options that all hubs share, as TOML.
-    pub shared_options: Secret,
+    pub shared_options: Live<Secret>,
 }
 
 impl Enrolment {

@@ -14,6 +14,7 @@ mod changes;
 mod check_schedule;
 mod checks;
 mod clock;
+mod configuration;
 mod content;
 mod context;
 mod copies;

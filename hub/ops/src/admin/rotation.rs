@@ -58,7 +58,7 @@ pub(super) async fn replace_hub_secrets(
 ) -> Result<v1::ReplaceHubSecretsReply, Status> {
     let admin_token = Secret::from(request.admin_token);
     if admin_token.expose().is_empty() {
-        return Ok(v1::ReplaceHubSecretsReply { hubs: rotation::survey(&cx.mesh.group).await });
+        return Ok(reply(cx, rotation::survey(&cx.mesh.group).await));
     }
     if !admin_token.is_bearer() || admin_token.expose().contains(MARK) {
         return Err(Status::invalid_argument("an admin token has 16 to 256 visible ASCII characters"));
@@ -72,7 +72,15 @@ pub(super) async fn replace_hub_secrets(
     // If hubctl is interrupted, status must say that the rest is still to do.
     propose(cx, cx.log.new_request(), Command::BeginRotation(true), Asked::Account, None).await?;
     rotation::begin(&cx.mesh.group, HEXLOWER.encode(&random(cx)).into(), admin_token)?;
-    Ok(v1::ReplaceHubSecretsReply { hubs })
+    Ok(reply(cx, hubs))
+}
+
+/// Adds the mail password to the secrets that no rotation replaces. Each hub knows it from the cluster's configuration.
+fn reply(cx: &AdminContext, mut hubs: Vec<v1::HubSecrets>) -> v1::ReplaceHubSecretsReply {
+    for hub in hubs.iter_mut().filter(|_| cx.chat.sends_mail()) {
+        hub.other_secrets.push("--smtp-url".to_owned());
+    }
+    v1::ReplaceHubSecretsReply { hubs }
 }
 
 fn still_rotating(hub: &v1::HubSecrets) -> String {

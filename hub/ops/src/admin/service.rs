@@ -11,7 +11,7 @@ use tonic::{Request, Response, Status, Streaming, service::Routes};
 use super::{
     accounts, adoption, archive, backups, bounds,
     changes::{self, caught_up},
-    checks, clock, content,
+    checks, clock, configuration, content,
     context::AdminContext,
     copies, devices, diagnosis, evidence, hub_files, import, invitations, join_codes, limits, lists, members,
     message_key, people, plan, plugin_texts, projection, realtime, reminders, rotation, sites, verify,
@@ -105,6 +105,8 @@ dispatch! { |cx, call|
     find_images(FindImagesRequest) -> FindImagesReply = adoption::find(cx, call.into_inner()).await?;
     adopt_found_images(AdoptImages) -> AdoptImagesReply = adoption::adopt(cx, call.into_inner()).await?;
     switch_plugin_texts(PluginTextsRequest) -> PluginTextsReply = plugin_texts::switch(cx, call.get_ref().allow).await?;
+    configure(ConfigureRequest) -> ConfigureReply = configuration::configure(cx, &call.get_ref().changes).await?;
+    send_test_mail(TestMailRequest) -> TestMailReply = configuration::send_test_mail(cx, &call.get_ref().to).await?;
     rotate(RotateRequest) -> RotateReply = rotation::rotate(cx, call.into_inner()).await?;
     replace_hub_secrets(ReplaceHubSecretsRequest) -> ReplaceHubSecretsReply =
         rotation::replace_hub_secrets(cx, call.into_inner()).await?;

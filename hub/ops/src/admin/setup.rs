@@ -16,6 +16,7 @@ use tonic::{Request, Status};
 use super::{
     accounts, archive, backups, bounds,
     changes::{caught_up, fresh},
+    configuration,
     context::AdminContext,
     diagnosis, hosting, invitations, join_codes, lists, logins, members, rotation, sites,
 };
@@ -167,9 +168,11 @@ impl Setup for AdminContext {
     }
 
     fn send_test_mail(&self, to: String) -> Reply<'_, ()> {
-        Box::pin(async move {
-            self.chat.send_test_mail(accounts::address(&to)?).await.map_err(Status::failed_precondition)
-        })
+        Box::pin(async move { configuration::send_test_mail(self, &to).await.map(drop) })
+    }
+
+    fn configure(&self, changes: Vec<v1::OptionChange>) -> Reply<'_, v1::ConfigureReply> {
+        Box::pin(async move { configuration::configure(self, &changes).await })
     }
 }
 

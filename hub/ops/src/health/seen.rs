@@ -13,6 +13,7 @@ use loop_hub_consensus::{
     raft::HubRaftNode,
 };
 use loop_hub_fleet::{config::FleetConfig, content::Content, mesh::Mesh, placement::Placement};
+use loop_net::live::Live;
 use loop_proto::{ids::ForumId, problems::Urgency, sites::Scope, v1};
 use parking_lot::Mutex;
 use tokio::time::Instant;
@@ -38,7 +39,7 @@ pub struct Health {
     pub(super) mesh: Mesh,
     pub(super) raft: HubRaftNode,
     pub(super) config: Arc<ConsensusConfig>,
-    pub(super) fleet: Arc<FleetConfig>,
+    pub(super) fleet: Live<FleetConfig>,
     /// What is not well beside all this.
     pub(super) beside: Beside,
     /// This finds the problems of what the hub uses, as values.
@@ -107,7 +108,7 @@ impl Health {
     /// Nothing was seen yet.
     pub fn new(
         config: Arc<ConsensusConfig>,
-        fleet: Arc<FleetConfig>,
+        fleet: Live<FleetConfig>,
         log: AgreedLog,
         mesh: Mesh,
         raft: HubRaftNode,

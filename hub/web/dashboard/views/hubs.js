@@ -3,7 +3,7 @@ import { fillTable } from '../table.js';
 import { setText } from '../widgets.js';
 import { capitalized, count, duration, size } from '../words.js';
 import { ALL_MEASURES, chartsPoll } from './charts.js';
-import { renderMailForm } from './mail-form.js';
+import { mailPoll } from './mail-form.js';
 import { quotasPoll, selectQuota } from './quota-form.js';
 
 /**
@@ -96,7 +96,7 @@ function describeSharing({ moved }) {
 
 /** @type {import('../state.js').Screen} */
 export const hubsScreen = {
-  polls: [chartsPoll('all-charts', ALL_MEASURES), quotasPoll],
+  polls: [chartsPoll('all-charts', ALL_MEASURES), quotasPoll, mailPoll],
   enter: (query) => selectQuota(query.get('quota')),
   render(summary) {
     const { outbox } = summary;
@@ -104,6 +104,5 @@ export const hubsScreen = {
     setText('hubs-note', `Visitors have ${count(summary.sessions, 'session')}. ${describeSharing(summary)}`);
     fillTable('duties', (summary.health?.duties ?? []).map(dutyRow));
     setText('outbox', outbox ? `Notifications waiting: ${outbox.for_mail} for mail, and ${outbox.for_webhooks} for webhooks.` : '');
-    renderMailForm(summary);
   },
 };

@@ -8,7 +8,7 @@ import { redraw, setText } from '../widgets.js';
 import { renderArchiveForm } from './archive-form.js';
 import { hosting, hostingPoll } from './hosting-form.js';
 import { renderInviteForm, waitingPoll } from './invite-form.js';
-import { renderMailForm } from './mail-form.js';
+import { mailPoll } from './mail-form.js';
 import { newestSite, snippetOf } from './site-form.js';
 
 /** @type {import('../types.js').Site[] | null} */
@@ -61,12 +61,11 @@ function renderSteps(summary) {
 
 /** @type {import('../state.js').Screen} */
 export const setupScreen = {
-  polls: [hostingPoll, sitesPoll, waitingPoll],
+  polls: [hostingPoll, sitesPoll, waitingPoll, mailPoll],
   enter: (query) => openStep(query.get('step')),
   render(summary) {
     renderSteps(summary);
     renderArchiveForm(summary);
     renderInviteForm(summary);
-    renderMailForm(summary);
   },
 };

@@ -18,12 +18,16 @@ use super::provider::provider;
 const UNKNOWN: &str = "its certificate is self-signed, or comes from an authority that this machine does not trust. The operator can add \
                        that certificate to the file that SSL_CERT_FILE names";
 
+const NO_NAMES: &str = "its certificate lacks a subjectAltName, and a name in its subject (CN) does not count. Make it again with that \
+                        extension, such as `subjectAltName=DNS:host.example.org`";
+
 /// The certificates that a machine trusts.
 #[derive(Debug)]
 pub(super) struct Trust {
     authorities: RootCertStore,
     listed: Vec<CertificateDer<'static>>,
     algorithms: WebPkiSupportedAlgorithms,
+    accepts_any: bool,
 }
 
 impl Trust {
@@ -31,7 +35,19 @@ impl Trust {
     pub fn new(listed: Vec<CertificateDer<'static>>) -> Arc<Self> {
         let mut authorities = RootCertStore::empty();
         authorities.add_parsable_certificates(listed.iter().cloned());
-        Arc::new(Self { authorities, listed, algorithms: provider().signature_verification_algorithms })
+        let algorithms = provider().signature_verification_algorithms;
+        Arc::new(Self { authorities, listed, algorithms, accepts_any: false })
+    }
+
+    /// Accepts every certificate whose key the server has.
+    pub fn in_anybody() -> Arc<Self> {
+        let algorithms = provider().signature_verification_algorithms;
+        Arc::new(Self {
+            authorities: RootCertStore::empty(),
+            listed: Vec::new(),
+            algorithms,
+            accepts_any: true,
+        })
     }
 }
 
@@ -44,6 +60,9 @@ impl ServerCertVerifier for Trust {
         _ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
+        if self.accepts_any {
+            return Ok(ServerCertVerified::assertion());
+        }
         let parsed = ParsedCertificate::try_from(own)?;
         match verify_server_cert_signed_by_trust_anchor(
             &parsed,
@@ -88,6 +107,15 @@ impl ServerCertVerifier for Trust {
 pub(super) fn in_words(error: &Error) -> io::Error {
     use CertificateError as Bad;
     let sentence = match error {
+        Error::InvalidCertificate(Bad::NotValidForNameContext { presented, .. }) if presented.is_empty() => {
+            NO_NAMES
+        }
+        // Older versions of OpenSSL give a certificate without extensions the version 1, for which rustls has no error of its own.
+        Error::InvalidCertificate(Bad::Other(other))
+            if other.to_string().contains("UnsupportedCertVersion") =>
+        {
+            NO_NAMES
+        }
         Error::InvalidCertificate(Bad::UnknownIssuer | Bad::BadSignature | Bad::Other(_)) => UNKNOWN,
         Error::InvalidCertificate(Bad::Expired | Bad::ExpiredContext { .. }) => "its certificate has expired",
         Error::InvalidCertificate(Bad::NotValidYet | Bad::NotValidYetContext { .. }) => {

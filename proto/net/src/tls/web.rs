@@ -4,8 +4,7 @@ use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 
 use rustls::{
     ClientConfig,
-    client::danger::ServerCertVerifier,
-    pki_types::{CertificateDer, ServerName, UnixTime},
+    pki_types::{CertificateDer, ServerName},
 };
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
@@ -23,21 +22,28 @@ const THROUGH_PROXY_WITHIN: Duration = Duration::from_secs(8);
 #[derive(Clone)]
 pub struct Web {
     connector: TlsConnector,
-    trust: Arc<Trust>,
 }
 
 impl Web {
     /// Knows those for which one of `authorities` vouches. Machines have some that cannot be read: these are left out.
     pub fn trusting(authorities: impl IntoIterator<Item = CertificateDer<'static>>) -> Self {
-        let trust = Trust::new(authorities.into_iter().collect());
+        Self::with(Trust::new(authorities.into_iter().collect()))
+    }
+
+    /// Accepts any certificate. That is only for a connection which would otherwise be made in plain text (RFC 7435).
+    pub fn trusting_anybody() -> Self {
+        Self::with(Trust::in_anybody())
+    }
+
+    fn with(trust: Arc<Trust>) -> Self {
         let mut config = ClientConfig::builder_with_provider(provider())
             .with_safe_default_protocol_versions()
             .expect("the provider has what TLS needs")
             .dangerous()
-            .with_custom_certificate_verifier(trust.clone())
+            .with_custom_certificate_verifier(trust)
             .with_no_client_auth();
         config.alpn_protocols = vec![HTTP1.to_vec()];
-        Self { connector: TlsConnector::from(Arc::new(config)), trust }
+        Self { connector: TlsConnector::from(Arc::new(config)) }
     }
 
     /// A connection to `host`, over which HTTP/1.1 is spoken.
@@ -51,13 +57,10 @@ impl Web {
         self.reach(io, host, &address.to_string()).await.map_err(Self::explain)
     }
 
-    /// Checks the certificates that `host` has shown in a handshake of another library. Its own is the first.
-    #[doc(hidden)]
-    pub fn check(&self, host: &str, chain: Vec<Vec<u8>>) -> io::Result<()> {
-        let chain = Vec::from_iter(chain.into_iter().map(CertificateDer::from));
-        let (own, others) = chain.split_first().ok_or_else(|| io::Error::other("it shows no certificate"))?;
-        let verified = self.trust.verify_server_cert(own, others, &name_of(host)?, &[], UnixTime::now());
-        verified.map(drop).map_err(|error| in_words(&error))
+    /// Encrypts a connection to `host` over which another protocol than HTTP is spoken. An error is a sentence.
+    pub async fn encrypt(&self, host: &str, plain: BoxedConnection) -> io::Result<BoxedConnection> {
+        let connecting = self.connector.with_alpn(Vec::new()).connect(name_of(host)?, plain);
+        Ok(Box::new(connecting.await.map_err(Self::explain)?))
     }
 
     /// Tries the proxy, and then the direct way. Released hubs ignore a proxy, so some have one that does not reach their receivers.

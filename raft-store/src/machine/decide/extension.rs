@@ -1,11 +1,11 @@
 //! Dispatches the commands of `extension.proto`.
 
-use loop_proto::v1::extension::Command;
+use loop_proto::v1::{RejectionCode, extension::Command};
 
 use super::{
     super::{evolve::Change, state::HubState},
     backup,
-    decision::{Decided, Decision},
+    decision::{Decided, Decision, rejection},
     erasure, extras, moves, peers, rewriting, secrets, subscribers,
 };
 
@@ -31,6 +31,12 @@ pub(in super::super) fn decide(state: &HubState, command: Command) -> Decided {
         Command::BeginRotation(_) => Ok(secrets::begin_rotation(state)),
         Command::Disclose(more) => Ok(secrets::disclose(state, more)),
         Command::NotePeers(command) => Ok(peers::note_facts(state, &command.notes)),
+        Command::Configure(next) if next.version.checked_sub(1) == Some(state.configuration.version) => {
+            Ok(Decision::done(vec![Change::Configured(next)]))
+        }
+        Command::Configure(next) => {
+            Err(rejection(RejectionCode::NotCaughtUp, next.version, state.configuration.version))
+        }
         Command::Remind(command) => {
             let is_open = |forum| state.forum(forum).is_some();
             let reminders = state.reminders.after(command, is_open, state.sites.backups().verified_at_ms);

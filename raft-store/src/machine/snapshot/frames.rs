@@ -167,6 +167,7 @@ pub(super) fn head_but_for_tasks(state: &HubState) -> Head {
         plugins_change_texts: state.plugins_change_texts,
         is_open_by_choice: state.is_open_by_choice,
         is_open_since_upgrade: state.is_open_since_upgrade,
+        configuration: (state.configuration.version > 0).then(|| state.configuration().clone()),
         invitations_open: counts.invitations_open as u64,
         invitations_ended: counts.invitations_ended as u64,
         skew_ms: state.skew_ms,

@@ -82,6 +82,7 @@ pub(super) fn state(frames: &mut Reader<'_>, known: u32) -> Read<HubState> {
     state.plugins_change_texts = head.plugins_change_texts;
     state.is_open_by_choice = head.is_open_by_choice;
     state.is_open_since_upgrade = head.is_open_since_upgrade;
+    state.configuration = head.configuration.clone().unwrap_or_default().into();
     if !head.message_key.is_empty() {
         let read = |key: &[u8]| MessageKey::from_bytes(key).ok_or(bad("the key of messages"));
         let former: Result<Vec<_>, _> = head.former_message_keys.iter().map(|key| read(key)).collect();

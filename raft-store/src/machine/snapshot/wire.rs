@@ -123,6 +123,8 @@ pub(super) struct Head {
     pub site_extras: u64,
     #[prost(bool, tag = "60")]
     pub is_open_since_upgrade: bool,
+    #[prost(message, optional, tag = "73")]
+    pub configuration: Option<v1::Configuration>,
 }
 
 /// Some tombstones, entries of the index of authors, or hashes of edited texts: two numbers of each.

@@ -1,0 +1,42 @@
+//! Combines a hub's own configuration with the options that have one value for the whole cluster.
+
+use loop_hub_options::cluster::names;
+use loop_proto::v1;
+
+use super::{
+    AssistedForums, HubConfig, PlacementConfig, ScriptsConfig, assist,
+    error::{ConfigError, invalid},
+    mail,
+};
+
+impl HubConfig {
+    /// Returns this configuration with the cluster's options in place of its own. They are validated as they are at a start.
+    pub(crate) fn with_cluster_options(&self, stored: &[v1::ClusterOption]) -> Result<Self, ConfigError> {
+        let mut all = self.shared().unwrap_or_default();
+        for name in names() {
+            let option = stored.iter().find(|option| option.name == name);
+            all.set_cluster_option(name, option.and_then(|option| option.value.as_deref()))?;
+        }
+        let shared_options = all.to_toml().or_else(|error| invalid(error.to_string()))?.into();
+        all.insecure_plaintext = Some(stored.iter().any(|option| option.allows_plaintext));
+
+        let mut config = Self {
+            shared_options,
+            scripts: ScriptsConfig::read(&all)?,
+            url_without_mail: mail::public_url_without_mail(&all)?,
+            placement: PlacementConfig::read(&all)?,
+            ..self.clone()
+        };
+        config.realtime.is_on = all.realtime != Some(false);
+        if let Some(own) = &mut config.assist {
+            own.forums = assist::forums(all.assist);
+        }
+        Ok(config)
+    }
+
+    /// Returns whether the cluster lets browsers share, but this hub cannot take part, because it was started with `--assist false`.
+    pub(crate) fn lacks_assist(&self) -> bool {
+        self.assist.is_none()
+            && self.shared().is_some_and(|all| assist::forums(all.assist) != AssistedForums::None)
+    }
+}

@@ -1,0 +1,252 @@
+//! Decides what the options of a hub's start change in the cluster's configuration. Pure.
+//!
+//! The configuration remembers each hub's previous start. An option counts when it differs from that, so a restart undoes nothing, and
+//! two hubs with different options do not take turns. A hub without a previous start only fills gaps.
+
+use loop_hub_options::cluster::{FAMILIES, MAIL_FROM, SMTP_URL};
+use loop_proto::v1::{ClusterOption, Configuration, StartOptions};
+
+/// The `hub_id` of an option that an operator has set.
+pub const OPERATOR: u64 = 0;
+/// A mail server accepts only certain senders, so these two come from the same hub if they are chosen by a trial.
+const MAIL_ACCOUNT: [&str; 2] = [SMTP_URL, MAIL_FROM];
+
+/// The result of trying both a new hub's mail settings and the stored ones.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MailTrial {
+    /// Both work, or neither does, or they have not been tried.
+    Undecided,
+    OnlyOwnWork,
+    OnlyStoredWork,
+}
+
+/// A hub's start, and what it meets.
+pub struct Start<'a> {
+    pub stored: &'a Configuration,
+    pub own: &'a StartOptions,
+    /// These are the ids of the cluster's hubs.
+    pub members: &'a [u64],
+}
+
+pub fn find<'a>(options: &'a [ClusterOption], name: &str) -> Option<&'a ClusterOption> {
+    options.iter().find(|option| option.name == name)
+}
+
+/// Replaces an option, or removes it.
+pub fn put(options: &mut Vec<ClusterOption>, name: &str, new: Option<&ClusterOption>) {
+    options.retain(|option| option.name != name);
+    options.extend(new.cloned());
+    options.sort_by(|a, b| a.name.cmp(&b.name));
+}
+
+fn is_same(a: &ClusterOption, b: &ClusterOption) -> bool {
+    a.value == b.value && a.allows_plaintext == b.allows_plaintext
+}
+
+fn find_same<'a>(options: &'a [ClusterOption], wanted: &ClusterOption) -> Option<&'a ClusterOption> {
+    find(options, &wanted.name).filter(|option| is_same(option, wanted))
+}
+
+impl Start<'_> {
+    /// Returns the configuration after this start, with the version unchanged. It takes only combinations that are valid.
+    pub fn merge(&self, trial: MailTrial, is_valid: impl Fn(&[ClusterOption]) -> bool) -> Configuration {
+        let mut options = self.stored.options.clone();
+        for family in FAMILIES {
+            let mut wanted = options.clone();
+            let mut replaced = options.clone();
+            for name in *family {
+                put(&mut wanted, name, self.choose(name, family, trial));
+                put(&mut replaced, name, find(&self.own.options, name));
+            }
+            if wanted == options || is_valid(&wanted) {
+                options = wanted;
+            } else if family.iter().any(|name| self.is_changed(name)) && is_valid(&replaced) {
+                // The changed option does not fit the stored ones, but it fits those with which the hub was started.
+                options = replaced;
+            }
+        }
+
+        let mut starts: Vec<_> = self.other_starts().chain([self.own]).cloned().collect();
+        starts.sort_by_key(|start| start.hub_id);
+        Configuration { version: self.stored.version, options, starts }
+    }
+
+    /// Returns whether this hub is new, and brings other mail settings than those that another hub has brought.
+    pub fn contests_mail(&self) -> bool {
+        let differs = |name: &str| {
+            let both = find(&self.own.options, name).zip(find(&self.stored.options, name));
+            both.is_some_and(|(own, stored)| !is_same(own, stored))
+        };
+        let is_from_hub =
+            |name| find(&self.stored.options, name).is_some_and(|stored| stored.hub_id != OPERATOR);
+        self.previous().is_none()
+            && MAIL_ACCOUNT.into_iter().all(is_from_hub)
+            && MAIL_ACCOUNT.into_iter().any(differs)
+    }
+
+    /// Returns the members that were started with another value of an option than the stored one.
+    pub fn overruled_hubs(&self, name: &str) -> Vec<u64> {
+        let value = find(&self.stored.options, name).and_then(|stored| stored.value.as_ref());
+        let differs = |option: &ClusterOption| !option.is_implied && option.value.as_ref() != value;
+        let starts = self.stored.starts.iter().filter(|start| self.members.contains(&start.hub_id));
+        starts
+            .filter(|start| find(&start.options, name).is_some_and(differs))
+            .map(|start| start.hub_id)
+            .collect()
+    }
+
+    fn choose(&self, name: &str, family: &[&str], trial: MailTrial) -> Option<&ClusterOption> {
+        let own = find(&self.own.options, name);
+        let Some(stored) = find(&self.stored.options, name) else {
+            // An implied value may be an old copy of one that the operator has removed since.
+            let is_missing = |name: &&str| self.is_typed(name) && find(&self.stored.options, name).is_none();
+            return own.filter(|_| {
+                self.previous().is_none() || self.is_changed(name) || family.iter().any(is_missing)
+            });
+        };
+        let takes_own = match (self.previous(), trial) {
+            (Some(_), _) => self.is_changed(name) || self.is_withdrawn(stored),
+            (None, MailTrial::OnlyOwnWork) if MAIL_ACCOUNT.contains(&name) => true,
+            (None, MailTrial::OnlyStoredWork) if MAIL_ACCOUNT.contains(&name) => false,
+            (None, _) => stored.is_implied && self.is_typed(name),
+        };
+        if takes_own { own } else { Some(stored) }
+    }
+
+    /// Returns whether the operator has given an option a new value since this hub's previous start.
+    fn is_changed(&self, name: &str) -> bool {
+        let Some((previous, own)) = self.previous().zip(find(&self.own.options, name)) else { return false };
+        find(previous, name)
+            .is_none_or(|before| !is_same(before, own) && (before.is_implied || !own.is_implied))
+    }
+
+    /// Returns whether this hub has been the last one that was started with a stored value, and no longer is.
+    fn is_withdrawn(&self, stored: &ClusterOption) -> bool {
+        let is_held =
+            |start: &StartOptions| find_same(&start.options, stored).is_some_and(|option| !option.is_implied);
+        stored.hub_id != OPERATOR
+            && self.previous().is_some_and(|previous| find_same(previous, stored).is_some())
+            && find_same(&self.own.options, stored).is_none()
+            && !self.other_starts().any(is_held)
+    }
+
+    fn is_typed(&self, name: &str) -> bool {
+        find(&self.own.options, name).is_some_and(|option| !option.is_implied)
+    }
+
+    /// A hub that has replaced another one under the same id has no previous start.
+    fn previous(&self) -> Option<&[ClusterOption]> {
+        let is_own =
+            |start: &&StartOptions| start.hub_id == self.own.hub_id && start.folder_id == self.own.folder_id;
+        self.stored.starts.iter().find(is_own).map(|start| start.options.as_slice())
+    }
+
+    fn other_starts(&self) -> impl Iterator<Item = &StartOptions> {
+        let is_other =
+            |start: &&StartOptions| start.hub_id != self.own.hub_id && self.members.contains(&start.hub_id);
+        self.stored.starts.iter().filter(is_other)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Reads options such as `replicas=2`. A `~` marks an implied value.
+    fn options(hub_id: u64, text: &str) -> Vec<ClusterOption> {
+        let read = |word: &str| {
+            let (name, value) = word.split_once(['=', '~']).unwrap();
+            let value = Some(value.to_owned());
+            ClusterOption {
+                name: name.to_owned(),
+                value,
+                hub_id,
+                is_implied: word.contains('~'),
+                ..Default::default()
+            }
+        };
+        text.split_whitespace().map(read).collect()
+    }
+
+    fn is_valid(options: &[ClusterOption]) -> bool {
+        let number = |name, default: u32| {
+            find(options, name).map_or(default, |one| one.value.as_ref().unwrap().parse().unwrap())
+        };
+        number("replicas", 3) <= number("replicas-max", 4)
+    }
+
+    fn start(stored: &Configuration, hub_id: u64, text: &str, trial: MailTrial) -> Configuration {
+        let own = StartOptions { hub_id, folder_id: hub_id, options: options(hub_id, text) };
+        Start { stored, own: &own, members: &[1, 2, 3] }.merge(trial, is_valid)
+    }
+
+    fn values(stored: &Configuration) -> String {
+        let words =
+            stored.options.iter().map(|option| format!("{}={}", option.name, option.value.as_ref().unwrap()));
+        Vec::from_iter(words).join(" ")
+    }
+
+    #[test]
+    #[rustfmt::skip]
+    fn only_a_change_of_an_option_changes_the_cluster() {
+        // Each step is the start of a hub, or an order of the operator, who has the number 0.
+        for (case, steps, expected) in [
+            ("one hub has it",             &[(1, ""), (2, "replicas=2"), (1, "")][..],                     "replicas=2"),
+            ("the first value stays",      &[(1, "replicas=1"), (2, "replicas=2"), (2, "replicas=2")],     "replicas=1"),
+            ("a changed option counts",    &[(1, "replicas=1"), (2, "replicas=1"), (2, "replicas=2")],     "replicas=2"),
+            ("an added option counts",     &[(1, "replicas=1"), (2, ""), (2, "replicas=2")],               "replicas=2"),
+            ("a restart undoes no order",  &[(1, "replicas=1"), (0, "replicas=2"), (1, "replicas=1")],     "replicas=2"),
+            ("nor does a new hub",         &[(0, "replicas=2"), (1, "replicas=1")],                        "replicas=2"),
+            ("nor does a removal",         &[(1, "replicas=1"), (0, "replicas=1"), (1, "")],               "replicas=1"),
+            ("a change outranks an order", &[(1, "replicas=1"), (0, "replicas=2"), (1, "replicas=4")],     "replicas=4"),
+            ("the last hub removes it",    &[(1, "replicas=1"), (2, "replicas~1"), (1, "")],               ""),
+            ("another hub still has it",   &[(1, "replicas=1"), (2, "replicas=1"), (1, "")],               "replicas=1"),
+            ("another value moves up",     &[(1, "replicas=1"), (2, "replicas=2"), (1, ""), (2, "replicas=2")], "replicas=2"),
+            ("typed outranks inherited",   &[(2, "replicas~1"), (1, "replicas=2")],                        "replicas=2"),
+            ("an old copy stays unused",   &[(1, "replicas=2"), (2, "replicas=2"), (2, "replicas~1")],     "replicas=2"),
+            ("a misfit fills no gap",      &[(1, "replicas-max=3"), (2, "replicas=4")],                    "replicas-max=3"),
+            ("a change brings its family", &[(1, "replicas-max=3"), (2, ""), (2, "replicas=4")],           "replicas=4"),
+        ] {
+            let mut stored = Configuration::default();
+            for &(hub, text) in steps {
+                match hub {
+                    OPERATOR => put(&mut stored.options, "replicas", options(OPERATOR, text).first()),
+                    _ => stored = start(&stored, hub, text, MailTrial::Undecided),
+                }
+            }
+            assert_eq!(values(&stored), expected, "{case}");
+
+            for own in &stored.starts {
+                let again = Start { stored: &stored, own, members: &[1, 2, 3] }.merge(MailTrial::Undecided, is_valid);
+                assert!(again == stored, "{case}: h{} would change it again", own.hub_id);
+            }
+        }
+    }
+
+    #[test]
+    fn of_two_mail_accounts_the_one_that_works_is_taken() {
+        for (first, second, trial, expected) in [
+            (
+                "smtp-url=a mail-from=a",
+                "smtp-url~b mail-from~b",
+                MailTrial::OnlyOwnWork,
+                "mail-from=b smtp-url=b",
+            ),
+            (
+                "smtp-url~a mail-from~a",
+                "smtp-url=b mail-from=b",
+                MailTrial::OnlyStoredWork,
+                "mail-from=a smtp-url=a",
+            ),
+            (
+                "smtp-url=a mail-from=a",
+                "smtp-url=b mail-from=b",
+                MailTrial::Undecided,
+                "mail-from=a smtp-url=a",
+            ),
+        ] {
+            let stored = start(&Configuration::default(), 1, first, MailTrial::Undecided);
+            assert_eq!(values(&start(&stored, 2, second, trial)), expected);
+        }
+    }
+}
