@@ -24,7 +24,8 @@ fn env() -> Counting {
 }
 
 fn rules() -> Rules {
-    let offers = crate::Offers { payment_url: Some("https://pay.example".into()), ..Default::default() };
+    let offers =
+        crate::config::Offers { payment_url: Some("https://pay.example".into()), ..Default::default() };
     Rules { url_bytes_max: 16 * 1024, trusted_proxies: TrustedProxies::default(), offers: offers.into() }
 }
 
