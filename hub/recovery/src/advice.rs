@@ -12,7 +12,7 @@ pub const RECOVER: &str = "stop the hub, and run its usual command line with `re
 
 /// Follows [`RECOVER`] if the replicated state may be damaged, because an archive is newer than any backup.
 pub const PREFER_ARCHIVE: &str = "If the Raft log or a snapshot is affected, and peers keep the archive, that loses less: move the \
-    data folder away, and use `recover --key-file FILE` instead";
+    data folder away, keep the backups in it, and use `recover --key-file FILE` instead";
 
 /// The words with which the storage layers begin their advice.
 const ADVICE_BEGINS: [&str; 4] = [

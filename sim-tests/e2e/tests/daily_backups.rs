@@ -75,6 +75,11 @@ async fn a_server_without_log_and_snapshot_comes_back_from_its_own_backup_by_the
         Person::with_account(&hub.url, "Olga", 2).await?.inbox(&site).await?;
         assert_eq!(listed(&hub, "is_foreign").await?, json!([false]));
     }
+
+    // A backup of the recovered server counts as the newest, although its log has begun anew.
+    let before = listed(&hub, "name").await?;
+    back_up_now(&hub).await?;
+    assert_eq!(listed(&hub, "name").await?[1], before[0]);
     Ok(())
 }
 

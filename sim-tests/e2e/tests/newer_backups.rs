@@ -90,9 +90,12 @@ async fn the_erasures_and_revocations_of_a_newer_backup_apply() -> Result<()> {
     let half = folder.path().join("half");
     fs::write(&half, &bytes[..bytes.len() / 2])?;
     assert_ne!(new.hubctl(&format!("restore {}", half.display())).await?.code.context("killed")?, 0);
-    fs::write(Path::new(&tuesday).join("tombstones.loop"), "damaged")?;
-    assert_exit(&new, &format!("restore {}", monday.display()), 1, "because it is damaged: repeat them")
-        .await?;
+    fs::create_dir(folder.path().join(".loop-unpacked-by-a-killed-restore"))?;
+    for file in ["tombstones.loop", "backup.json"] {
+        fs::write(Path::new(&tuesday).join(file), "damaged")?;
+        assert_exit(&new, &format!("restore {}", monday.display()), 1, "because it is damaged: repeat them")
+            .await?;
+    }
     assert_eq!(fs::read_dir(folder.path())?.count(), 3, "nothing is left of the unpacked files");
     Ok(())
 }

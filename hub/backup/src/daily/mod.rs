@@ -7,7 +7,10 @@ mod rules;
 
 use std::{
     fs::{self, DirBuilder, File},
-    io,
+    io::{
+        self,
+        ErrorKind::{InvalidData, NotFound, UnexpectedEof},
+    },
     os::unix::fs::DirBuilderExt,
     path::{Path, PathBuf},
     sync::{Mutex, PoisonError},
@@ -32,6 +35,8 @@ const INCOMPLETE: &str = ".incomplete";
 const NAME_PATTERN: &str = "0000-00-00T000000Z";
 /// A daily backup leaves at least so much of its disk free.
 const RESERVE_BYTES: u64 = 1 << 30;
+/// It also leaves the hub so much room to write in, before that stops taking messages.
+const MARGIN_BYTES: u64 = 512 << 20;
 
 /// Why there is no new complete backup.
 #[derive(Debug)]
@@ -89,11 +94,10 @@ impl DailyFolder {
         self.list().into_iter().filter(|daily| !daily.is_foreign(group)).collect()
     }
 
-    /// Returns the newest backup of this group whose files are all intact. An incomplete one counts only if there is no other.
+    /// Returns the newest backup of this group whose files are all intact. An incomplete one counts, because it has all accounts.
     pub fn newest_intact(&self, group: u64) -> Option<PathBuf> {
-        let mut own = self.list_own(group);
-        own.sort_by_key(|daily| !daily.is_complete);
-        own.iter().map(|daily| self.dir.join(&daily.name)).find(|dir| verify(dir, log_progress).is_ok())
+        let mut dirs = self.list_own(group).into_iter().map(|daily| self.dir.join(daily.name));
+        dirs.find(|dir| verify(dir, log_progress).is_ok())
     }
 
     /// Makes a backup of `group`, and then deletes its outdated ones. Returns the name of the new one.
@@ -108,7 +112,7 @@ impl DailyFolder {
         }
         self.remove_broken_off().map_err(cannot_write)?;
 
-        let reserve_bytes = hub.reserve_bytes().max(RESERVE_BYTES);
+        let reserve_bytes = hub.min_free_bytes.saturating_add(MARGIN_BYTES).max(RESERVE_BYTES);
         let needed_bytes = self.estimate_bytes(&admin, group).await?;
         if disk::free(&self.dir).map_err(cannot_write)? < reserve_bytes.saturating_add(needed_bytes) {
             return Err(NotMade::NoRoom { reserve_bytes });
@@ -177,12 +181,17 @@ impl DailyFolder {
 
         // A backup that has lost its checksums or its contents is in no list, and would keep erased data for ever.
         let listed = self.list();
+        let has_foreign = listed.len() > own.len();
+        let is_own = |name: &str| match Summary::read(&self.dir.join(name)) {
+            Ok(summary) => summary.group == Some(group),
+            Err(error) => !has_foreign && matches!(error.kind(), NotFound | InvalidData | UnexpectedEof),
+        };
         let oldest_kept = own.iter().filter(|daily| daily.is_complete).nth(keep.saturating_sub(1));
         let damaged = self.names().filter(|name| {
             new.is_complete
                 && oldest_kept.is_some_and(|kept| *name < kept.name)
                 && listed.iter().all(|daily| daily.name != *name)
-                && !Summary::read(&self.dir.join(name)).is_ok_and(|summary| summary.group != Some(group))
+                && is_own(name)
         });
         outdated.chain(damaged).try_for_each(|name| fs::remove_dir_all(self.dir.join(name)))
     }

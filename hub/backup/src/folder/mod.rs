@@ -42,6 +42,8 @@ pub struct Contents {
     pub group: Option<u64>,
     pub begun_at_ms: u64,
     pub forums: Vec<Kept>,
+    /// These forums exist, but no peer has given a copy.
+    pub missing: Vec<MissingForum>,
     /// What the backup said that it lacks.
     pub lacks: Vec<String>,
     /// The ids that its group would have given out next.
@@ -51,6 +53,11 @@ pub struct Contents {
     /// Its `message.key` is missing or damaged. Nothing in a backup needs that file.
     #[serde(skip)]
     pub has_lost_key: bool,
+}
+
+#[derive(Deserialize)]
+pub struct MissingForum {
+    pub forum: u32,
 }
 
 impl Contents {

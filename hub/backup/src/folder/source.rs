@@ -23,7 +23,13 @@ pub struct Source {
     /// The backup's files are in this folder.
     pub dir: PathBuf,
     /// A tar file is unpacked here for as long as this value lives.
-    _unpacked: Option<TempDir>,
+    _unpacked: Option<Unpacked>,
+}
+
+/// A temporary folder. Its lock tells it from one that an interrupted restore has left.
+struct Unpacked {
+    dir: TempDir,
+    _lock: File,
 }
 
 impl Source {
@@ -50,13 +56,13 @@ impl Source {
         let unpacked = private_folder_beside(named).map_err(|error| {
             AdminError::Usage(format!("there is no folder to unpack {shown} in: {error}. Name one in TMPDIR"))
         })?;
-        unpack(file, unpacked.path(), wanted).map_err(|error| {
+        unpack(file, unpacked.dir.path(), wanted).map_err(|error| {
             AdminError::Impossible(format!(
                 "cannot unpack {shown}: {error}. The file is incomplete, or the disk has no room for a second copy. Nothing was \
                  restored"
             ))
         })?;
-        let dir = unpacked.path().join(PACKED_FOLDER);
+        let dir = unpacked.dir.path().join(PACKED_FOLDER);
         Ok(Self { named: named.to_owned(), dir, _unpacked: Some(unpacked) })
     }
 
@@ -71,8 +77,6 @@ impl Source {
         };
 
         let entries = own.parent().and_then(|parent| fs::read_dir(parent).ok()).into_iter().flatten();
-        let is_temporary =
-            |entry: &DirEntry| entry.file_name().to_string_lossy().starts_with(UNPACKED_PREFIX);
         let paths = entries.flatten().filter(|entry| !is_temporary(entry)).map(|entry| entry.path());
         paths.filter(|path| *path != own && trusted.contains(&owner_of(path)) && is_backup(path)).collect()
     }
@@ -88,10 +92,31 @@ fn is_packed_backup(file: &Path) -> bool {
 }
 
 /// The file's own disk comes first, because the system's temporary folder may be in memory.
-fn private_folder_beside(file: &Path) -> io::Result<TempDir> {
+fn private_folder_beside(file: &Path) -> io::Result<Unpacked> {
+    let beside = file.with_file_name(".");
+    remove_leftovers(&beside);
+
     let mut builder = tempfile::Builder::new();
     builder.prefix(UNPACKED_PREFIX).permissions(Permissions::from_mode(0o700));
-    builder.tempdir_in(file.with_file_name(".")).or_else(|_| builder.tempdir())
+    let dir = builder.tempdir_in(beside).or_else(|_| builder.tempdir())?;
+    let lock = File::open(dir.path())?;
+    // A file system without locks only keeps its leftovers.
+    let _ = lock.try_lock();
+    Ok(Unpacked { dir, _lock: lock })
+}
+
+/// Removes what interrupted restores have unpacked in a folder, because it has private messages.
+fn remove_leftovers(folder: &Path) {
+    for entry in fs::read_dir(folder).into_iter().flatten().flatten().filter(is_temporary) {
+        if File::open(entry.path()).is_ok_and(|dir| dir.try_lock().is_ok()) {
+            // It may be another user's.
+            let _ = fs::remove_dir_all(entry.path());
+        }
+    }
+}
+
+fn is_temporary(entry: &DirEntry) -> bool {
+    entry.file_name().to_string_lossy().starts_with(UNPACKED_PREFIX)
 }
 
 fn unpack(file: File, to: &Path, wanted: fn(&str) -> bool) -> io::Result<()> {

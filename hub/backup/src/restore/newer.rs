@@ -7,6 +7,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     io,
     path::Path,
+    time::SystemTime,
 };
 
 use bytes::Bytes;
@@ -77,25 +78,33 @@ impl Newer {
         };
         let summary_of =
             |path: &Path| Summary::read(&Source::open_only(path, |name| name == CONTENTS).ok()?.dir).ok();
-        let mut found = Vec::from_iter(source.neighbours().into_iter().filter_map(|path| {
-            let summary = summary_of(&path).filter(is_newer)?;
-            Some((Reverse(summary.age_order()), path))
-        }));
+        let mut found = Vec::new();
+        for path in source.neighbours() {
+            match summary_of(&path) {
+                Some(summary) if is_newer(&summary) => found.push((Reverse(summary.age_order()), path)),
+                Some(_) => {}
+                // Only the file's date is left to say how old it is.
+                None if written_at(&path) > written_at(&source.named) => newer.note_unread(&path),
+                None => {}
+            }
+        }
         found.sort();
 
         for (_, path) in found {
-            let name = path.file_name().unwrap_or_default().display().to_string();
             match newer.read(&path) {
-                Ok(()) => _ = newer.name.get_or_insert(name),
-                Err(_) if newer.name.is_some() || newer.unread.is_some() => {}
-                Err(_) => {
-                    newer.unread = Some(format!(
-                        "the erasures and revocations of the newer backup {name}, because it is damaged: repeat them"
-                    ));
-                }
+                Ok(()) => _ = newer.name.get_or_insert(name_of(&path)),
+                Err(_) if newer.name.is_some() => {}
+                Err(_) => newer.note_unread(&path),
             }
         }
         newer
+    }
+
+    fn note_unread(&mut self, path: &Path) {
+        let name = name_of(path);
+        self.unread.get_or_insert(format!(
+            "the erasures and revocations of the newer backup {name}, because it is damaged: repeat them"
+        ));
     }
 
     /// Adds a backup that is older than those before it. Its forums' files are not read, so they may be damaged.
@@ -108,7 +117,8 @@ impl Newer {
         let (contents, names) = verify_only(dir, |_, _| Counter::new(drop), is_small)?;
         let is_newest = self.name.is_none();
         if is_newest {
-            self.forum_ids = contents.forums.iter().map(|kept| kept.forum).collect();
+            let missing = contents.missing.iter().map(|missing| missing.forum);
+            self.forum_ids = contents.forums.iter().map(|kept| kept.forum).chain(missing).collect();
             self.sessions = names.contains(SESSIONS).then(BTreeSet::new);
             self.pass_key = read_details(dir)?.pass_key;
             if !contents.has_lost_key {
@@ -124,7 +134,7 @@ impl Newer {
         Ok(())
     }
 
-    /// A newer backup has the sites that are `settled`.
+    /// Reads one file. It skips the entries of the `settled` sites, because a newer backup has given those already.
     fn read_parts(&mut self, file: &Path, is_newest: bool, settled: &BTreeSet<Bytes>) -> io::Result<()> {
         let mut parts = open(file)?;
         let mut forum = Bytes::new();
@@ -214,7 +224,7 @@ impl Newer {
         let later_site = self.sites.get(&entry.scope);
         if let Some(key) = grant_key(entry) {
             let Some(later) = self.grants.get(&key) else {
-                // Nobody has withdrawn an address that went with its site.
+                // An address for mail is kept if the newer backups lack its whole site, because its user has not withdrawn it then.
                 return key.1 == Grant::Contact && later_site.is_none();
             };
             entry.clone_from(later);
@@ -258,6 +268,15 @@ impl Newer {
             _ => None,
         })
     }
+}
+
+fn name_of(backup: &Path) -> String {
+    backup.file_name().unwrap_or_default().display().to_string()
+}
+
+/// Returns when a backup's folder was finished, or its tar file was saved.
+fn written_at(backup: &Path) -> Option<SystemTime> {
+    backup.join(SUMS).metadata().or_else(|_| backup.metadata()).and_then(|found| found.modified()).ok()
 }
 
 fn grant_key(entry: &v1::SiteEntry) -> Option<EntryKey> {

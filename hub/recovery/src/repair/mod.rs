@@ -136,6 +136,12 @@ fn prepare(
     }
     if let Some(daily) = &daily {
         report.note(format!("the daily backup {} supplies what cannot be read", daily.display()));
+        if daily.extension().is_some() {
+            report.note(
+                "it is incomplete: afterwards, `hubctl restore` adds what it lacks from an older one"
+                    .to_owned(),
+            );
+        }
     }
     let sources = Sources {
         config,

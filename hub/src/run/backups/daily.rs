@@ -86,7 +86,7 @@ impl Work for DailyWork {
             if is_asked || self.is_due(&own) {
                 self.back_up(group).await?;
             }
-            foreign.first().map_or(Ok(()), |daily| Err(self.foreign_backup(daily)))
+            foreign.first().map_or(Ok(()), |daily| Err(self.foreign_backup(daily, is_asked)))
         })
     }
 
@@ -143,10 +143,11 @@ impl DailyWork {
         Err(Failure::alarm(Urgency::NotUrgent, sentence))
     }
 
-    fn foreign_backup(&self, daily: &Daily) -> Failure {
+    fn foreign_backup(&self, daily: &Daily, has_made_one: bool) -> Failure {
+        let success = if has_made_one { "a new backup is made, but " } else { "" };
         let path = self.shared.folder.path().join(&daily.name);
         let sentence = format!(
-            "the backup {} is of another server, and is never deleted. If this server should have that data, restore it. Then move \
+            "{success}the backup {} is of another server, and is never deleted. If this server should have that data, restore it. Then move \
              that server's backups elsewhere",
             path.display()
         );
