@@ -115,6 +115,12 @@ impl Space {
     }
 }
 
+/// Returns how many of a forum's `copies` belong on anchors. A second anchor does not take the last place, because only a volunteer's
+/// copy outlives the hubs.
+pub fn anchors_among(copies: usize) -> usize {
+    copies.saturating_sub(1).clamp(1, ANCHORS_WANTED)
+}
+
 /// Whose machine it is, as far as an operator has said so. All others count as one owner's.
 pub fn owner_of(peer: &Peer) -> &str {
     if peer.by_token.is_some() { "" } else { &peer.owner }

@@ -3,7 +3,10 @@
 //! A hub learns these facts only from the peer itself. If it kept them only in memory, then after its restart status would count on a
 //! sleeping peer that shares the hub's machine, or that has lost its database.
 
-use std::time::Duration;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use futures::future::BoxFuture;
 use loop_hub_consensus::{
@@ -17,8 +20,9 @@ use loop_proto::{
     v1::{self, extension::Command},
 };
 use loop_raft_store::machine::{HubState, Peer, level};
+use tokio::time::Instant;
 
-use crate::mesh::Mesh;
+use crate::mesh::{Mesh, refused::Cause};
 
 const PEER_FACTS: Duty = Duty {
     name: "peer-facts",
@@ -31,24 +35,42 @@ const PEER_FACTS: Duty = Duty {
 
 /// One command names at most so many peers. The others follow in the next pass.
 const NOTES_MAX: usize = 256;
+/// A peer's pause is recorded at most this often, so that a lying peer cannot fill the log.
+const PAUSE_RECORDED_EVERY: Duration = Duration::from_secs(600);
+/// An honest peer pauses until the end of the month at most.
+const PAUSE_MAX_MS: u64 = 32 * 86_400_000;
+/// An older report of a lost database is not recorded, because the peer may have returned through another hub since.
+const REPORT_VALID_FOR: Duration = Duration::from_secs(10);
 
 /// Runs for as long as the hub does.
 pub async fn record_facts(mesh: Mesh, log: AgreedLog, raft: HubRaftNode) {
-    duties::run(&PEER_FACTS, &log, &raft, &|| Box::new(Recorder { mesh: &mesh, log: &log }) as Box<dyn Work>)
-        .await;
+    let new_work = || Box::new(Recorder { observer: Observer::new(&mesh), log: &log }) as Box<dyn Work>;
+    duties::run(&PEER_FACTS, &log, &raft, &new_work).await;
 }
 
 struct Recorder<'a> {
-    mesh: &'a Mesh,
+    observer: Observer<'a>,
     log: &'a AgreedLog,
+}
+
+impl Recorder<'_> {
+    fn changes(&mut self) -> Vec<v1::PeerNote> {
+        let sightings = self.observer.sightings(self.log.now().0);
+        self.log.read(|state| changes(state, &sightings))
+    }
 }
 
 impl Work for Recorder<'_> {
     fn pass(&mut self) -> BoxFuture<'_, Result<(), Failure>> {
         Box::pin(async {
-            let sightings = sightings(self.mesh);
-            let notes = self.log.read(|state| changes(state, &sightings));
+            let mut notes = self.changes();
+            if !notes.is_empty() {
+                // A note replaces all facts of its peer, so it must not rest on an outdated state.
+                self.log.fresh(Instant::now() + PROPOSE_WITHIN).await.map_err(Failure::retry)?;
+                notes = self.changes();
+            }
             if notes.is_empty() {
+                self.observer.arrivals.clear();
                 return Ok(());
             }
             let command = Command::NotePeers(v1::NotePeers { notes });
@@ -61,7 +83,7 @@ impl Work for Recorder<'_> {
 #[derive(Clone, Copy, Default)]
 struct Sighting {
     is_beside_hub: Option<bool>,
-    lacks_database: bool,
+    lacks_database: Option<bool>,
     pauses_until_ms: Option<u64>,
     has_former_archive: Option<bool>,
 }
@@ -72,48 +94,84 @@ impl Sighting {
         let is_beside_hub = self.is_beside_hub.filter(|_| peer.anchor_of.is_none());
         v1::PeerFacts {
             is_beside_hub: is_beside_hub.unwrap_or(peer.facts.is_beside_hub),
-            lacks_database: self.lacks_database,
+            lacks_database: self.lacks_database.unwrap_or(peer.facts.lacks_database),
             pauses_until_ms: self.pauses_until_ms.unwrap_or(peer.facts.pauses_until_ms),
             has_former_archive: self.has_former_archive.unwrap_or(peer.facts.has_former_archive),
         }
     }
 }
 
-/// Looks at the peers that are connected to this hub, and at those that have told it that their database is gone.
-fn sightings(mesh: &Mesh) -> Vec<(PeerId, Sighting)> {
-    let presence = &mesh.presence;
-    let beside_hubs = presence.seen_beside_hubs();
-    // A peer may run on the machine of a hub that is silent now.
-    let knows_all_machines = presence.hub_problems.current().len() >= mesh.group.others().len();
-    let mut sightings = Vec::new();
-    for connection in presence.all_here() {
-        let is_beside_hub = beside_hubs.contains(&connection.peer);
-        let sighting = Sighting {
-            is_beside_hub: (is_beside_hub || knows_all_machines).then_some(is_beside_hub),
-            lacks_database: false,
-            pauses_until_ms: connection.status().map(|status| status.pauses_until_ms),
-            has_former_archive: presence.former_archives.lock().get(&connection.peer).copied(),
-        };
-        sightings.push((connection.peer, sighting));
+/// Collects this hub's sightings.
+struct Observer<'a> {
+    mesh: &'a Mesh,
+    /// These peers have connected since the log last had all facts.
+    arrivals: BTreeSet<PeerId>,
+    /// This has the end of each peer's pause as it is to be recorded, and when that last changed.
+    pauses: BTreeMap<PeerId, (u64, Option<Instant>)>,
+}
+
+impl<'a> Observer<'a> {
+    fn new(mesh: &'a Mesh) -> Self {
+        Self { mesh, arrivals: BTreeSet::new(), pauses: BTreeMap::new() }
     }
-    for peer in presence.machines.take_arrivals() {
-        // This peer has come and gone between two passes.
-        if beside_hubs.contains(&peer) && presence.find(peer).is_none() {
-            sightings.push((peer, Sighting { is_beside_hub: Some(true), ..Sighting::default() }));
+
+    /// Looks at the peers that are connected to this hub, and at those that have just been there.
+    fn sightings(&mut self, now_ms: u64) -> BTreeMap<PeerId, Sighting> {
+        let mesh = self.mesh;
+        let presence = &mesh.presence;
+        let beside_hubs = presence.seen_beside_hubs();
+        let mut sightings = BTreeMap::<PeerId, Sighting>::new();
+
+        // A peer may come and go between two passes.
+        self.arrivals.extend(presence.machines.take_arrivals());
+        for peer in self.arrivals.intersection(&beside_hubs) {
+            sightings.entry(*peer).or_default().is_beside_hub = Some(true);
         }
+
+        let mut reports = presence.refused.recent();
+        reports.retain(|report| report.cause == Cause::NoDatabase && report.at.elapsed() < REPORT_VALID_FOR);
+        for peer in
+            reports.iter().filter_map(|report| report.peer).filter(|peer| presence.find(*peer).is_none())
+        {
+            sightings.entry(peer).or_default().lacks_database = Some(true);
+        }
+
+        // A peer may run on the machine of a hub that is silent now.
+        let knows_all_machines = presence.hub_problems.current().len() >= mesh.group.others().len();
+        for connection in presence.all_here() {
+            let peer = connection.peer;
+            let is_beside_hub = beside_hubs.contains(&peer);
+            let sighting = Sighting {
+                is_beside_hub: (is_beside_hub || knows_all_machines).then_some(is_beside_hub),
+                lacks_database: Some(false),
+                pauses_until_ms: connection
+                    .status()
+                    .map(|status| self.pause(peer, status.pauses_until_ms, now_ms)),
+                has_former_archive: presence.former_archives.lock().get(&peer).copied(),
+            };
+            sightings.insert(peer, sighting);
+        }
+        sightings
     }
-    for peer in presence.refused.without_database(|peer| presence.find(peer).is_some()) {
-        sightings.push((peer, Sighting { lacks_database: true, ..Sighting::default() }));
+
+    /// Returns the end of a peer's pause that is to be recorded, given what it has `said`.
+    fn pause(&mut self, peer: PeerId, said_ms: u64, now_ms: u64) -> u64 {
+        let (until_ms, changed_at) = self.pauses.entry(peer).or_default();
+        let may_change = changed_at.is_none_or(|at| at.elapsed() >= PAUSE_RECORDED_EVERY);
+        if may_change && said_ms != *until_ms && said_ms <= now_ms.saturating_add(PAUSE_MAX_MS) {
+            *until_ms = said_ms;
+            *changed_at = Some(Instant::now());
+        }
+        *until_ms
     }
-    sightings
 }
 
 /// Returns the facts that the log does not have yet.
-fn changes(state: &HubState, sightings: &[(PeerId, Sighting)]) -> Vec<v1::PeerNote> {
+fn changes(state: &HubState, sightings: &BTreeMap<PeerId, Sighting>) -> Vec<v1::PeerNote> {
     if state.level() < level::SAFE_DEFAULTS {
         return Vec::new();
     }
-    let note = |(id, sighting): &(PeerId, Sighting)| {
+    let note = |(id, sighting): (&PeerId, &Sighting)| {
         let peer = state.peer(*id)?;
         let facts = sighting.update(peer);
         (facts != peer.facts).then_some(v1::PeerNote { peer_id: id.get(), facts: Some(facts) })
@@ -133,10 +191,10 @@ mod tests {
     };
 
     /// Records what a hub has seen, and returns the state that it has after a restart.
-    fn record(world: &mut World, mesh: &Mesh) -> HubState {
-        let notes = changes(&world.state, &sightings(mesh));
+    fn record(world: &mut World, observer: &mut Observer<'_>) -> HubState {
+        let notes = changes(&world.state, &observer.sightings(1));
         world.apply(Command::NotePeers(v1::NotePeers { notes }).into_body());
-        assert_eq!(changes(&world.state, &sightings(mesh)), []);
+        assert_eq!(changes(&world.state, &observer.sightings(1)), []);
         snapshot::decode(&snapshot::encode(&world.state)).unwrap()
     }
 
@@ -162,20 +220,41 @@ mod tests {
         let status = v1::PeerStatus { pauses_until_ms: 9, ..Default::default() };
         mesh.presence.here(peer(3)).unwrap().on_status(status);
         mesh.presence.former_archives.lock().insert(peer(3), true);
-        assert_eq!(changes(&world.state, &sightings(&mesh)), [], "older hubs do not know the command");
+        let mut observer = Observer::new(&mesh);
+        assert_eq!(changes(&world.state, &observer.sightings(1)), [], "older hubs do not know the command");
 
         world.apply(v1::command::Body::RaiseLevel(v1::RaiseLevel { level: level::KNOWN }));
-        assert_eq!(known_after_restart(&record(&mut world, &mesh)), [[1], [2], [3], [3]]);
+        assert_eq!(known_after_restart(&record(&mut world, &mut observer)), [[1], [2], [3], [3]]);
 
         let mesh = lone_mesh();
         mesh.presence.machines.set_own(11);
-        assert_eq!(known_after_restart(&record(&mut world, &mesh)), [[1], [2], [3], [3]]);
+        let mut observer = Observer::new(&mesh);
+        assert_eq!(known_after_restart(&record(&mut world, &mut observer)), [[1], [2], [3], [3]]);
         for id in 1..=3 {
             mesh.presence.machines.note(peer(id), Some(22), false);
             mesh.presence.former_archives.lock().insert(peer(id), false);
             connect(&mesh, id, |_| None);
             mesh.presence.here(peer(id)).unwrap().on_status(v1::PeerStatus::default());
         }
-        assert_eq!(known_after_restart(&record(&mut world, &mesh)), [[0; 0]; 4]);
+        assert_eq!(known_after_restart(&record(&mut world, &mut observer)), [[0; 0]; 4]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_peer_cannot_have_endless_or_ever_new_pauses_recorded() {
+        let mesh = lone_mesh();
+        let mut observer = Observer::new(&mesh);
+        assert_eq!([u64::MAX, 7, 8].map(|said_ms| observer.pause(peer(1), said_ms, 1)), [0, 7, 7]);
+        tokio::time::advance(PAUSE_RECORDED_EVERY).await;
+        assert_eq!(observer.pause(peer(1), 8, 1), 8);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_old_report_of_a_lost_database_is_not_recorded() {
+        let mesh = lone_mesh();
+        let mut observer = Observer::new(&mesh);
+        mesh.presence.refused.note(Some(peer(2)), &Status::data_loss("gone"));
+        assert_eq!(observer.sightings(1).len(), 1);
+        tokio::time::advance(REPORT_VALID_FOR).await;
+        assert!(observer.sightings(1).is_empty());
     }
 }

@@ -14,7 +14,7 @@ use super::{
     balance::{Home, Outcomes, Patience, PeerLoad, Policy},
     full::is_out_of_room,
     liveness::LAG_MAX,
-    space::{ANCHORS_WANTED, Watermark, are_enough},
+    space::{Watermark, anchors_among, are_enough},
 };
 use crate::mesh::presence::{PeerLocation, Presence};
 
@@ -242,7 +242,7 @@ fn pick(mut candidates: Vec<Candidate>, replicas: usize) -> Vec<PeerId> {
     let peers = candidates.len();
     let mut chosen: Vec<Candidate> = Vec::new();
     while chosen.len() < replicas {
-        let lacks_anchor = chosen.iter().filter(|other| other.is_anchor).count() < ANCHORS_WANTED;
+        let lacks_anchor = chosen.iter().filter(|other| other.is_anchor).count() < anchors_among(replicas);
         let best = (0..candidates.len()).min_by_key(|at| {
             let candidate = &candidates[*at];
             let homes = || chosen.iter().map(|other| &other.home);

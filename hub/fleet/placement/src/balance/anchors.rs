@@ -6,7 +6,7 @@ use loop_proto::ids::ForumId;
 use loop_raft_store::machine::Forum;
 
 use super::{copies::beginning_at, forum_view::position, planner::Planner, step::Why, view::View};
-use crate::space::ANCHORS_WANTED;
+use crate::space::{ANCHORS_WANTED, anchors_among};
 
 /// Forums that one plan checks. Each plan begins elsewhere, so all are checked in time.
 const CHECKED_MAX: usize = 8192;
@@ -25,7 +25,7 @@ impl View<'_> {
             let could_take = |anchor: &usize| {
                 !forum.is_served_by(self.peers[*anchor].id) && self.has_spare_room(*anchor, forum.id)
             };
-            held < ANCHORS_WANTED.min(self.wanted.of(self.state, forum)) && anchors.iter().any(could_take)
+            held < anchors_among(self.wanted.of(self.state, forum)) && anchors.iter().any(could_take)
         };
         self.sample(is_unanchored)
     }
@@ -141,13 +141,15 @@ mod tests {
     }
 
     #[test]
-    fn a_forum_that_is_to_have_one_copy_stays_on_one_anchor() {
-        let mut world = World::new(1);
-        world.policy.replicas = 1;
-        world.open(&[1]);
-        (1..=3).for_each(|hub| world.anchor(hub));
-        assert_on_anchors(&mut world, 1);
-        world.assert_all_on(1);
+    fn a_forum_with_fewer_than_three_copies_is_on_one_anchor() {
+        for replicas in [1, 2] {
+            let mut world = World::new(1);
+            world.policy.replicas = replicas;
+            world.open(&[1]);
+            (1..=3).for_each(|hub| world.anchor(hub));
+            assert_on_anchors(&mut world, 1);
+            world.assert_all_on(replicas);
+        }
     }
 
     #[test]

@@ -7,7 +7,7 @@ use loop_proto::{
 use loop_raft_store::machine::{Donor, Forum, HubState, JoinStage, Replica, ReplicaState};
 
 use super::{load::Load, policy::Policy};
-use crate::{balance::ForumRate, liveness, space::ANCHORS_WANTED};
+use crate::{balance::ForumRate, liveness, space::anchors_among};
 
 /// A task costs a replica that only applies what came of it this share of what it costs the primary.
 pub(super) const APPLY_SHARE: u64 = 4;
@@ -79,7 +79,7 @@ impl ForumView {
 
     /// Returns how many of its copies belong on anchors.
     pub fn anchors_wanted(&self) -> usize {
-        self.wanted.min(ANCHORS_WANTED)
+        anchors_among(self.wanted)
     }
 
     pub fn is_replaced(&self, peer: usize) -> bool {
