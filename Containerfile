@@ -17,7 +17,10 @@ FROM docker.io/library/debian:bookworm-slim AS loop-hub
 COPY --from=source /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 # `hubctl restore` needs loop-peer.
 COPY --from=built-hub /source/target/release/loop-hub /source/target/release/hubctl /source/target/release/loop-peer /usr/bin/
-RUN useradd --system --create-home --home-dir /var/lib/loop-hub loop-hub
+RUN useradd --system --create-home --home-dir /var/lib/loop-hub loop-hub \
+    && install --directory --owner loop-hub /var/lib/loop-hub-state
+# The hub notes there that it has run, so this container refuses to start again without its data.
+ENV XDG_STATE_HOME=/var/lib/loop-hub-state
 USER loop-hub
 VOLUME /var/lib/loop-hub
 ENTRYPOINT ["loop-hub", "--data-dir", "/var/lib/loop-hub"]

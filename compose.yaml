@@ -33,6 +33,7 @@ services:
 
 volumes:
   # Compose neither creates nor deletes an external volume. So it stops if the data is missing, and never begins an empty server.
+  # If a server has run here before, do not create the volume: `docker volume ls` shows its name, which goes into .env as VOLUME.
   data:
     name: ${VOLUME:-loop-server-p2p_data}
     external: true

@@ -213,8 +213,9 @@ fn try_main() -> anyhow::Result<ExitCode> {
     }
     log_filter::start_log(&filter, format).with_context(|| format!("--log {:?}", config.log))?;
     log_doubts(&config.data_dir);
+    let given = flags.or(file.as_deref().map(AllOptions::from_file).transpose()?.unwrap_or_default());
     if started_file.is_none() && config.is_public() {
-        started_file::note_by_default(&config.data_dir);
+        started_file::note_by_default(&given);
     }
     let metrics =
         PrometheusBuilder::new().set_buckets(&SECONDS).and_then(PrometheusBuilder::install_recorder);
@@ -227,7 +228,6 @@ fn try_main() -> anyhow::Result<ExitCode> {
     let stop = CancellationToken::new();
     let restart = CancellationToken::new();
     if let Some(key) = env.tls().map(HubTls::key) {
-        let given = flags.or(file.as_deref().map(AllOptions::from_file).transpose()?.unwrap_or_default());
         env = env.with_secrets(secret_store::open(&config, &given, key, restart.clone()));
     }
     runtime.block_on(async {
@@ -348,7 +348,7 @@ fn read(
         options = options.or(Options::from_classic(path, id, join_token)?.into());
     }
     let dir = data_dir(&options);
-    if let Some(file) = started_file.map(Path::to_owned).or_else(|| started_file::default_for(&dir)) {
+    if let Some(file) = started_file.map(Path::to_owned).or_else(|| started_file::default_for(&options)) {
         started_file::check(&file, &options)?;
     }
     if !is_dry_run {

@@ -14,15 +14,19 @@ use loop_hub::config::{Options, data_dir};
 use loop_proto::hub_folder::{FORMAT_FILE, LOG_FOLDER};
 use sha2::{Digest, Sha256};
 
-/// Returns where the started file of this data folder is by default. There is no such place if it would vanish with the data.
+/// Returns where a server's started file is by default. There is no such place if it would vanish with the data.
 #[expect(clippy::disallowed_methods, reason = "the XDG specification names the folder by a variable")]
-pub fn default_for(data_dir: &Path) -> Option<PathBuf> {
+pub fn default_for(options: &Options) -> Option<PathBuf> {
     let state_home = env::var_os("XDG_STATE_HOME").map(PathBuf::from).filter(|folder| folder.is_absolute());
     let state_home = state_home.or_else(|| Some(env::home_dir()?.join(".local/state")))?;
-    let data_dir: PathBuf = path::absolute(data_dir).ok()?.components().collect();
-    let hash = Sha256::digest(data_dir.as_os_str().as_encoded_bytes());
+    let dir: PathBuf = path::absolute(data_dir(options)).ok()?.components().collect();
+    // The default data folder depends on the working directory, so the same command can miss its data.
+    let hash = match (&options.data_dir, &options.domain) {
+        (None, Some(domain)) => Sha256::digest(domain),
+        _ => Sha256::digest(dir.as_os_str().as_encoded_bytes()),
+    };
     let file = state_home.join("loop-hub").join(format!("started-{}", HEXLOWER.encode(&hash[..8])));
-    (!file.starts_with(data_dir)).then_some(file)
+    (!file.starts_with(dir)).then_some(file)
 }
 
 /// Fails if a server would be founded in place of the one that has run here.
@@ -35,8 +39,9 @@ pub fn check(file: &Path, options: &Options) -> anyhow::Result<()> {
     let is_in_use = [FORMAT_FILE, LOG_FOLDER].iter().any(|name| dir.join(name).exists());
     ensure!(
         gets_data || is_in_use || !file.exists(),
-        "a hub has run on this machine before, but {} has no data: check that its disk is mounted. If the data is lost, recover it, or \
-         restore a backup with --await-restore. To begin a new, empty server, delete {}",
+        "a hub has run on this machine before, but {} has no data: check that its disk is mounted, and that you start the hub in \
+         its usual directory. If the data is lost, recover it, or restore a backup with --await-restore. To begin a new, empty \
+         server, delete {}",
         dir.display(),
         file.display()
     );
@@ -55,8 +60,9 @@ pub fn note(file: &Path) -> anyhow::Result<()> {
 }
 
 /// Gives a public server its default started file. A user without a home can still run a hub, so a failure is only logged.
-pub fn note_by_default(data_dir: &Path) {
-    if let Some(Err(error)) = default_for(data_dir).map(|file| note(&file)) {
+pub fn note_by_default(options: &Options) {
+    let file = default_for(options).context("give --started-file a path outside the data folder");
+    if let Err(error) = file.and_then(|file| note(&file)) {
         tracing::warn!("this hub would take a missing data folder for a first start: {error:#}");
     }
 }

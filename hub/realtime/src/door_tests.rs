@@ -482,7 +482,7 @@ async fn a_client_learns_of_the_messages_that_passed_while_its_hub_was_not_linke
     let [one, two] = [door(16), door(16)];
     let annas_phone = Polling::named(&two, "Anna").await;
     let carl = Polling::named(&two, "Carl").await;
-    one.realtime.dials(2);
+    one.realtime.note_unlinked(2);
     let _anna = Polling::named(&one, "Anna").await;
     let ben = Polling::named(&one, "Ben").await;
     let message = r#"42["im",{"from":"Ben","to":"Anna","message":"hello"}]"#;

@@ -1,6 +1,10 @@
 //! How browsers are served HTTPS: by which certificate, and for how long they then insist on it.
 
-use std::{net::IpAddr, path::Path, time::Duration};
+use std::{
+    net::{IpAddr, SocketAddr},
+    path::Path,
+    time::Duration,
+};
 
 use loop_hub_ops::acme::AcmeConfig;
 use loop_net::tls::CertificateFiles;
@@ -108,11 +112,17 @@ fn acme(options: &Options, at: &str) -> Result<Option<AcmeConfig>, ConfigError> 
     Ok(Some(AcmeConfig { name: name.to_owned(), directory: directory.to_owned() }))
 }
 
-/// Returns the hosts of the hub's own address and of `--public-url`. A proxy may serve either of them with a certificate of its own.
+/// Returns the hosts of the hub's own address and of `--public-url`, unless a proxy serves them with a certificate of its own.
 fn names(options: &Options, at: &str) -> Vec<String> {
+    let is_proxied = |url: &Url| {
+        let is_forwarded = |listen: SocketAddr| {
+            listen.ip().is_loopback() && url.port_or_known_default() != Some(listen.port())
+        };
+        options.trusted_proxies.is_some() || options.http_listen.is_none_or(is_forwarded)
+    };
     let urls = [Some(format!("https://{at}")), options.public_url.clone()];
-    let hosts: Vec<Host> =
-        urls.iter().flatten().filter_map(|url| Some(Url::parse(url).ok()?.host()?.to_owned())).collect();
+    let urls = urls.iter().flatten().filter_map(|url| Url::parse(url).ok()).filter(|url| !is_proxied(url));
+    let hosts: Vec<Host> = urls.filter_map(|url| Some(url.host()?.to_owned())).collect();
     // A bare IP address may be only the one on which the hub listens.
     if !hosts.iter().any(|host| matches!(host, Host::Domain(_))) {
         return Vec::new();
@@ -148,8 +158,6 @@ fn locks_nobody_out(options: &Options, is_known: bool) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use std::net::SocketAddr;
-
     use super::*;
 
     fn read(options: &Options, at: &str) -> Result<HttpsConfig, String> {
@@ -180,13 +188,15 @@ mod tests {
 
     #[test]
     fn a_certificate_is_checked_for_the_names_that_the_options_state() {
-        for (at, public_url, expected) in [
-            ("hub1.example:443", None, "hub1.example"),
-            ("hub1.example:443", Some("https://hub1.example/"), "hub1.example"),
-            ("[::1]:8443", Some("https://chat.example"), "::1 chat.example"),
-            ("0.0.0.0:443", None, ""),
+        for (listen, at, public_url, expected) in [
+            ("0.0.0.0:8443", "hub1.example:443", None, "hub1.example"),
+            ("0.0.0.0:443", "hub1.example:443", Some("https://hub1.example/"), "hub1.example"),
+            ("[::1]:8443", "[::1]:8443", Some("https://localhost:8443"), "::1 localhost"),
+            ("[::1]:8443", "[::1]:8443", Some("https://chat.example"), ""),
+            ("0.0.0.0:443", "0.0.0.0:443", None, ""),
         ] {
-            let options = Options { public_url: public_url.map(Into::into), ..Options::default() };
+            let public_url = public_url.map(Into::into);
+            let options = Options { http_listen: listen.parse().ok(), public_url, ..Options::default() };
             assert_eq!(names(&options, at).join(" "), expected);
         }
     }

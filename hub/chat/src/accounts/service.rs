@@ -415,12 +415,14 @@ impl Accounts {
         });
         let (changes, has_group, is_read_only) = held.await?;
         self.windows.require_confirmed_subscribers(forum)?;
+        if changes.iter().any(|(_, active)| *active) && !self.log.read(HubState::has_room_for_subscriber) {
+            return Err(CallError::Full("subscribers"));
+        }
         for (user_id, active) in changes {
             // In a site, only the staff read what is written to the owners. There a colleague gains nothing, unless it is to write.
             let is_refused = |state: &HubState| {
                 let site = state.forum(forum).and_then(|forum| state.sites().of_forum(forum.key));
                 state.accounts().of_user(user_id).is_none()
-                    || !state.has_room_for_subscriber()
                     || !is_read_only
                         && site.is_some_and(|site| state.user_role(site, user_id) == SiteRole::Visitor)
             };

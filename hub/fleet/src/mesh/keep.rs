@@ -72,7 +72,7 @@ impl LinkKeeper {
     /// One link, until it breaks.
     async fn keep(&self, other: u64) {
         let Mesh { group, .. } = &self.mesh;
-        self.mesh.realtime.dials(other);
+        self.mesh.realtime.note_unlinked(other);
         let Some(channel) = group.channel(other) else { return };
         let (link, rx) = Link::new();
         let hello = link_request::Kind::Hello(group.own_id());

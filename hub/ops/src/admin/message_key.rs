@@ -130,7 +130,10 @@ fn revision(
         state.known_messages(forum.id).filter(|known| known.reaches((message.shouted_at_s, message.id)));
     // A volunteer could have made up the placeholder, to get a ciphertext published or sent to itself.
     let would_be_public = !has_recipient(&message) && state.is_open_to_all(forum);
-    let is_moved = has_other_readers(placeholder) || ciphertext_in(placeholder)?.forum_id != forum.id.get();
+    let bound = ciphertext_in(placeholder)?;
+    let is_moved = has_other_readers(placeholder)
+        || bound.forum_id != forum.id.get()
+        || bound.shouted_at_s != placeholder.shouted_at_s;
     if would_be_public || is_moved && known.is_none() && !state.is_trusted(sender) {
         return None;
     }

@@ -15,8 +15,8 @@ use crate::core::{
 const ROSTERS: [Roster; 2] = [Roster::Open, Roster::Sites];
 
 impl Realtime {
-    /// Notes that a hub is about to be dialled. Until it has listed its users, they may miss any message of this hub's clients.
-    pub fn dials(&self, hub: u64) {
+    /// Notes that there is no link to a hub. Until it has listed its users, they may miss any message of this hub's clients.
+    pub fn note_unlinked(&self, hub: u64) {
         let mut state = self.state.lock();
         for roster in ROSTERS {
             state.missed[roster as usize].unlinked(hub);
@@ -27,7 +27,7 @@ impl Realtime {
     ///
     /// Where a user has a client on another hub too, senders are told of no failure.
     pub(super) fn warn_of_broken_link(&self, hub: u64) {
-        self.dials(hub);
+        self.note_unlinked(hub);
         for roster in ROSTERS {
             let mut state = self.state.lock();
             let shared = state.roster(roster).shared_by(hub);

@@ -54,7 +54,8 @@ pub async fn run(options: &Options, stop: &CancellationToken) -> Result<()> {
     let _lock = lock(&status)?;
     if !options.clean && site::is_used_elsewhere(&group).await? {
         bail!(
-            "a storm from another machine has a site on these hubs. Wait for its end, or run `loop-storm visitors --clean` if it was killed"
+            "a storm from another machine, or from before a reboot, has a site on these hubs. Wait for its end, or run \
+             `loop-storm visitors --clean` if it was killed"
         );
     }
 
