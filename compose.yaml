@@ -12,7 +12,7 @@ services:
     # The hub then sees its visitors' own addresses, and only this machine reaches the dashboard.
     network_mode: host
     mem_limit: 512m
-    stop_grace_period: 30s
+    stop_grace_period: 90s
     environment:
       LOOP_HUB_STANDALONE: "true"
       LOOP_HUB_DOMAIN: ${DOMAIN:?set DOMAIN to the host name of this machine}

@@ -3,7 +3,7 @@
 use std::{
     fs::{self, DirBuilder},
     io::{self, ErrorKind},
-    os::unix::fs::DirBuilderExt,
+    os::unix::{fs::DirBuilderExt, process::ExitStatusExt},
     path::{Path, PathBuf},
     process::Stdio,
     time::Duration,
@@ -12,6 +12,7 @@ use std::{
 use futures::future::BoxFuture;
 use loop_net::disk;
 use loop_raft_store::log_store::check::CopyReader;
+use rustix::process::Signal;
 use tokio::{process::Command, task::spawn_blocking, time::timeout};
 
 use crate::log_reader::{ARGUMENT, FAILED, copy_folder};
@@ -23,18 +24,22 @@ const SPARE_BYTES: u64 = 32 << 20;
 /// A reader that takes longer is stuck on damage, and so would a start be.
 const READ_WITHIN: Duration = Duration::from_secs(900);
 
+/// A reader that ends by one of these was stopped from outside, for example for lack of memory. That says nothing about the log.
+const OUTSIDE_SIGNALS: [Signal; 4] = [Signal::KILL, Signal::TERM, Signal::INT, Signal::HUP];
+
 /// Checks copies of one hub's log, one at a time.
 pub struct LogCheck {
     program: PathBuf,
     copy: PathBuf,
+    min_free_bytes: u64,
 }
 
 impl LogCheck {
-    /// Deletes a copy that a crash has left. `program` is `loop-hub`.
-    pub fn new(program: PathBuf, data_dir: &Path) -> Self {
+    /// Deletes a copy that a crash has left. `program` is `loop-hub`, which takes no messages with less than `min_free_bytes`.
+    pub fn new(program: PathBuf, data_dir: &Path, min_free_bytes: u64) -> Self {
         let copy = data_dir.join(FOLDER);
         remove(&copy);
-        Self { program, copy }
+        Self { program, copy, min_free_bytes }
     }
 
     async fn run_reader(&self, stamp: u64) -> io::Result<bool> {
@@ -45,6 +50,9 @@ impl LogCheck {
             return Ok(false);
         };
         let ended = ended?;
+        if OUTSIDE_SIGNALS.iter().any(|signal| ended.status.signal() == Some(signal.as_raw())) {
+            return Err(io::Error::other(format!("the process that reads it was ended ({})", ended.status)));
+        }
         if ended.status.code() == Some(FAILED.into()) {
             let said = String::from_utf8_lossy(&ended.stderr);
             return Err(io::Error::other(said.lines().last().unwrap_or_default().to_owned()));
@@ -55,8 +63,11 @@ impl LogCheck {
 
 impl CopyReader for LogCheck {
     fn check_room(&self, log: &Path) -> io::Result<()> {
-        let needed = bytes_in(log) + SPARE_BYTES;
-        if disk::free(log)? < needed {
+        let free = disk::free(self.copy.parent().unwrap_or(log))?;
+        // The copy must not be what makes the hub refuse messages.
+        let reserve = if free < self.min_free_bytes { 0 } else { self.min_free_bytes };
+        let needed = bytes_in(log) + SPARE_BYTES + reserve;
+        if free < needed {
             return Err(io::Error::other(format!(
                 "a copy of it needs {} MiB of free disk space",
                 needed >> 20

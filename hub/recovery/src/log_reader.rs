@@ -45,7 +45,10 @@ pub fn main(arguments: &[OsString]) -> ExitCode {
     let is_no_damage = matches!(
         error,
         LogError::OtherEngine { .. }
-            | LogError::Io { kind: ErrorKind::StorageFull | ErrorKind::PermissionDenied, .. }
+            | LogError::Io {
+                kind: ErrorKind::StorageFull | ErrorKind::QuotaExceeded | ErrorKind::PermissionDenied,
+                ..
+            }
     );
     ExitCode::from(if is_no_damage { FAILED } else { DAMAGED })
 }

@@ -48,9 +48,13 @@ impl Lock {
 /// Fails if a hub that is alone has a snapshot and no log. It would go on from the snapshot, and give ids out again.
 pub fn check_has_log(config: &HubConfig) -> Result<()> {
     let [log, snapshots] = [LOG_FOLDER, SNAPSHOT_FOLDER].map(|name| config.data_dir.join(name));
-    // A hub that was killed while it made the folder again may have left only the lock.
-    let is_lock = |item: io::Result<DirEntry>| item.is_ok_and(|item| item.file_name() == LOCK);
-    let is_empty = std::fs::read_dir(&log).map_or(!log.exists(), |mut items| items.all(is_lock));
+    // A hub that was killed while it made the folder again may have left only the lock, and a file that it had not finished.
+    let is_leftover = |item: io::Result<DirEntry>| {
+        item.is_ok_and(|item| {
+            item.file_name() == LOCK || item.path().extension().is_some_and(|end| end == "new")
+        })
+    };
+    let is_empty = std::fs::read_dir(&log).map_or(!log.exists(), |mut items| items.all(is_leftover));
     ensure!(
         !(is_empty && snapshots.join("current.snapshot").exists() && is_alone(&config.consensus())),
         "the Raft log in {} is missing. If it was moved, or its disk is not mounted, bring it back. Otherwise {RECOVER}. \

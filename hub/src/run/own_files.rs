@@ -35,7 +35,7 @@ const RETRY_FACTOR: u32 = 20;
 const RETRY_MIN: Duration = Duration::from_secs(10);
 const RETRY_MAX: Duration = Duration::from_secs(300);
 
-/// This and the other waits of a stop must fit into the 30 seconds that the package's unit allows.
+/// These two and the other waits of a stop must fit into the 90 seconds that the package's unit allows.
 const CHECKED_WITHIN: Duration = Duration::from_secs(15);
 /// A stop in the middle of a repair would lose data for certain, so it waits this much longer.
 const REPAIRED_WITHIN: Duration = Duration::from_secs(60);
@@ -102,8 +102,10 @@ fn unrepaired(name: &str, why: &str) -> Failure {
 impl OwnFiles {
     /// Gathers the files of a hub that has opened its data.
     pub fn new(hub: &Parts, small_files: SmallFiles) -> Arc<Self> {
-        let new_check =
-            |program| Arc::new(LogCheck::new(program, &hub.config.data_dir)) as Arc<dyn CopyReader>;
+        let new_check = |program| {
+            Arc::new(LogCheck::new(program, &hub.config.data_dir, hub.config.min_free_bytes))
+                as Arc<dyn CopyReader>
+        };
         Arc::new(Self {
             raft_files: RaftFiles {
                 scrubber: hub.scrubber.clone(),
@@ -145,9 +147,12 @@ impl OwnFiles {
     /// Asks for a pass as soon as a glance shows damage. Writes into a deleted log would be lost by a crash, and `hubctl` cannot ask for
     /// a pass while its token or address is damaged.
     async fn watch(&self) {
-        let mut was_damaged = false;
         // Nobody deletes the files of a simulated hub while it runs.
-        while self.sink == Sink::Thread {
+        if self.sink != Sink::Thread {
+            return;
+        }
+        let mut was_damaged = false;
+        loop {
             sleep(GLANCE_EVERY).await;
             let mut is_damaged = self.shows_damage().await;
             // The duty itself repeats a repair that has failed.

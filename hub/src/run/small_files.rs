@@ -9,7 +9,7 @@ use loop_proto::hub_folder::{
     TOKEN_HASH_FILE,
 };
 
-use crate::config::HubConfig;
+use crate::config::{AllOptions, HubConfig};
 
 /// `NO_GROUP_FILE` and `GROUP_FILE` come before the admin token, which without them would make a start refuse the folder.
 const NAMES: [&str; 8] = [
@@ -22,6 +22,9 @@ const NAMES: [&str; 8] = [
     OPS_ADDRESS_FILE,
     JOIN_STRING,
 ];
+
+/// An operator deletes these to get a new ACME account, or to replace a key that has leaked. The hub then makes new ones.
+const KEYS: [&str; 2] = [ACCOUNT_KEY, "privkey.pem"];
 
 /// The small files of one hub.
 #[derive(Default)]
@@ -52,9 +55,20 @@ impl SmallFiles {
 }
 
 fn is_damaged(file: &KeptFile) -> bool {
-    // An operator deletes this file to get a new ACME account.
-    let is_given_up = file.path().ends_with(ACCOUNT_KEY) && !file.path().exists();
-    !is_given_up && !file.is_intact()
+    let path = file.path();
+    if file.is_intact() || KEYS.iter().any(|name| path.ends_with(name)) && !path.exists() {
+        return false;
+    }
+    let is_edited = path.ends_with(GROUP_FILE) && file.accept_if(is_edit);
+    !is_edited
+}
+
+/// Tells an operator's edit of the group file from damage. Damage changes one byte, cuts the file short, or makes it unreadable.
+fn is_edit(former: &[u8], found: &[u8]) -> bool {
+    let changed_bytes = former.iter().zip(found).filter(|(old, new)| old != new).count();
+    let is_flipped = former.len() == found.len() && changed_bytes <= 1;
+    let is_readable = str::from_utf8(found).ok().and_then(AllOptions::from_toml).is_some();
+    is_readable && !is_flipped && !former.starts_with(found)
 }
 
 fn rewrite(file: &KeptFile) -> io::Result<()> {
@@ -77,7 +91,21 @@ mod tests {
     use crate::config::Options;
 
     #[test]
-    fn acmes_files_come_back_except_a_deleted_account() {
+    fn an_edit_of_the_group_file_is_no_damage() {
+        let former = "group-secret = \"abcd\"\nadmin-token = \"efgh\"\n";
+        for (found, expected) in [
+            (former.replace("efgh", "wxyz"), true),
+            (format!("{former}min-free-mib = 9\n"), true),
+            (former.replace("abcd", "abce"), false),
+            (former.replace("admin-token = \"efgh\"\n", ""), false),
+            (former.replace("abcd", "\0\0\0\0"), false),
+        ] {
+            assert_eq!(is_edit(former.as_bytes(), found.as_bytes()), expected, "{found}");
+        }
+    }
+
+    #[test]
+    fn acmes_files_come_back_except_deleted_keys() {
         let folder = tempfile::tempdir().unwrap();
         let options = Options {
             node_id: Some(1),
@@ -99,7 +127,7 @@ mod tests {
 
         fs::remove_dir_all(&certificates).unwrap();
         let mended = Vec::from_iter(files.mend().into_iter().map(|(name, _)| name));
-        assert_eq!(mended, ["privkey.pem", "fullchain.pem", ISSUER_FILE]);
+        assert_eq!(mended, ["fullchain.pem", ISSUER_FILE]);
         assert!(files.are_intact());
     }
 }

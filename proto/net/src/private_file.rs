@@ -50,6 +50,17 @@ impl KeptFile {
         self.content.lock().as_ref().is_none_or(|content| has_content(&self.path, content))
     }
 
+    /// Accepts somebody else's change, if `is_meant` says so of the former and the present content. Returns whether it did.
+    pub fn accept_if(&self, is_meant: impl FnOnce(&[u8], &[u8]) -> bool) -> bool {
+        let mut content = self.content.lock();
+        let Ok(found) = fs::read(&self.path) else { return false };
+        let is_accepted = content.as_ref().is_some_and(|former| is_meant(former, &found));
+        if is_accepted {
+            *content = Some(found);
+        }
+        is_accepted
+    }
+
     /// Writes the file again with what it should have.
     pub fn rewrite(&self) -> io::Result<()> {
         self.content.lock().as_ref().map_or(Ok(()), |content| write(&self.path, content))

@@ -68,6 +68,7 @@ impl LogStore {
             disk.restore()?;
             mark.rewrite(&*disk).map(|()| true)
         };
+        // The job itself succeeds, so that a folder which cannot be mended does not end the log.
         self.between_writes(move |_, mark| Ok(mend(mark))).await?
     }
 

@@ -56,6 +56,8 @@ enum Harm {
     /// This hits the stamp or the meta of a check. No entry or vote is lost by that, but all later ones would be.
     FlippedEnd,
     Truncated,
+    /// The log is larger than sled's cache, so that the stamp and later writes need pages that are lost.
+    TruncatedLarge,
     DeletedFile,
     DeletedFolder,
     /// The open files are no longer those that have the names.
@@ -77,6 +79,7 @@ impl Harm {
             Self::FlippedEntry => in_entry.for_each(flip),
             Self::FlippedEnd => flip(bytes.iter().rposition(|byte| *byte != 0).unwrap()),
             Self::Truncated => file.set_len(in_entry.min().unwrap() as u64).unwrap(),
+            Self::TruncatedLarge => file.set_len(4096).unwrap(),
             Self::DeletedFile => fs::remove_file(&path).unwrap(),
             Self::DeletedFolder => fs::remove_dir_all(dir).unwrap(),
             Self::ReplacedByCopy => {
@@ -104,6 +107,14 @@ async fn harm_and_rewrite(engine: Engine, harm: Harm) {
     // The same vote again is a write that a start can do without.
     store.save_vote(&model.vote.unwrap()).await.unwrap();
     assert!(is_intact(&store).await && store.is_in_place().await.unwrap(), "{case}");
+
+    if harm == Harm::TruncatedLarge {
+        for _ in 0..80 {
+            let sizes = vec![3900; 100];
+            append(&mut store, model.new_entries(&sizes)).await.unwrap();
+            model.take(&Change::Append { sizes });
+        }
+    }
 
     harm.strike(&dir);
     store.mend_folder().await.unwrap();
@@ -135,4 +146,5 @@ async fn damage_to_an_open_log_is_found_and_new_files_have_the_vote_and_the_late
             harm_and_rewrite(engine, harm).await;
         }
     }
+    harm_and_rewrite(Engine::Sled, Harm::TruncatedLarge).await;
 }

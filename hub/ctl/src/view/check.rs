@@ -27,7 +27,7 @@ impl CheckView {
     pub fn problem(&self) -> Option<AdminError> {
         if let Some(damaged) = self.hubs.iter().find(|hub| hub.is_failing) {
             return Some(AdminError::Unequal(format!(
-                "h{} could not repair its files: make a backup before you stop it",
+                "h{} could not check or repair its files: make a backup before you stop it",
                 damaged.hub
             )));
         }

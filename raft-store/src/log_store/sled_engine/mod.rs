@@ -85,6 +85,8 @@ pub(super) struct SledEngine {
     may_compact: bool,
     /// Whether a compaction has failed since the last purge.
     has_compaction_failed: bool,
+    /// A write has met damage while there was a successor, which is the only one to be written to from then on.
+    is_given_up: bool,
 }
 
 /// The next generation.
@@ -168,6 +170,7 @@ impl SledEngine {
             successor: None,
             may_compact: false,
             has_compaction_failed: false,
+            is_given_up: false,
         };
         let recovered = engine.recover()?;
         engine.do_sync()?;
@@ -264,8 +267,26 @@ impl SledEngine {
 
 /// What the trait asks for, unguarded.
 impl SledEngine {
-    fn do_append(&mut self, records: &[Record]) -> Result<(), LogError> {
+    /// Runs a write to this generation. sled reads a page to change it, so a write can meet the very damage for which the log is
+    /// moving to a successor. That must not end the log. A start refuses this generation anyway, because the mark is ahead of it.
+    fn write(&mut self, write: impl FnOnce(&mut Self) -> Result<(), LogError>) -> Result<(), LogError> {
+        if self.is_given_up {
+            return Ok(());
+        }
         self.dirty = true;
+        let written = write(self);
+        let is_moving = self.successor.as_ref().is_some_and(|successor| successor.backlog.is_none());
+        self.is_given_up = is_moving && written.as_ref().is_err_and(is_damage);
+        if self.is_given_up { Ok(()) } else { written }
+    }
+
+    fn do_append(&mut self, records: &[Record]) -> Result<(), LogError> {
+        self.write(|engine| engine.insert(records))?;
+        self.next = records.last().map_or(self.next, |last| last.index + 1);
+        self.successor.as_mut().map_or(Ok(()), |successor| successor.append(records))
+    }
+
+    fn insert(&self, records: &[Record]) -> Result<(), LogError> {
         for records in records.chunk_by(|a, b| a.index / TREE_INDEXES == b.index / TREE_INDEXES) {
             let tree = self.tree(records[0].index / TREE_INDEXES)?;
             let mut put = Ok(());
@@ -291,8 +312,7 @@ impl SledEngine {
                 eviction::hasten(&tree, &key, value_bytes);
             }
         }
-        self.next = records.last().map_or(self.next, |last| last.index + 1);
-        self.successor.as_mut().map_or(Ok(()), |successor| successor.append(records))
+        Ok(())
     }
 
     fn do_truncate(&mut self, next: u64) -> Result<(), LogError> {
@@ -315,14 +335,18 @@ impl SledEngine {
     }
 
     fn do_save_meta(&mut self, meta: &Meta) -> Result<(), LogError> {
-        self.dirty = true;
         self.first_kept = meta.first_kept();
         self.meta = meta.clone();
-        self.meta_tree.insert(META_KEY, write_meta(meta)).map_err(|error| self.sled(error))?;
-        Ok(())
+        self.write(|engine| {
+            engine.meta_tree.insert(META_KEY, write_meta(meta)).map(drop).map_err(|error| engine.sled(error))
+        })
     }
 
     fn do_sync(&mut self) -> Result<(), LogError> {
+        if let Some(successor) = self.successor.as_mut().filter(|_| self.is_given_up) {
+            successor.engine.do_save_meta(&self.meta)?;
+            return successor.engine.do_sync();
+        }
         if self.dirty {
             self.db.flush().map_err(|error| self.sled(error))?;
             self.file.sync_data().map_err(LogError::io(&self.dir, "sync sled's file"))?;
@@ -334,7 +358,11 @@ impl SledEngine {
     fn do_stamp(&mut self) -> Result<u64, LogError> {
         self.dirty = true;
         self.stamp += 1;
-        self.meta_tree.insert(STAMP_KEY, &self.stamp.to_be_bytes()).map_err(|error| self.sled(error))?;
+        match self.meta_tree.insert(STAMP_KEY, &self.stamp.to_be_bytes()).map_err(|error| self.sled(error)) {
+            // The file then lacks this stamp, so the check finds the damage.
+            Err(error) if is_damage(&error) => return Ok(self.stamp),
+            inserted => inserted?,
+        };
         self.do_sync()?;
         // A copy of the file follows, which must show what is on the disk.
         drop_cache(&self.file);
@@ -398,7 +426,7 @@ impl LogEngine for SledEngine {
     }
 
     fn is_in_place(&self) -> bool {
-        is_at(&generations::folder(&self.dir, self.generation).join("db"), &self.file)
+        !self.is_given_up && is_at(&generations::folder(&self.dir, self.generation).join("db"), &self.file)
     }
 
     fn stamp(&mut self) -> Result<u64, LogError> {
@@ -556,6 +584,11 @@ fn name_entry(error: LogError, index: u64) -> LogError {
         }
         error => error,
     }
+}
+
+/// Returns whether sled has read something else than it had written, as opposed to a write that the disk has refused.
+fn is_damage(error: &LogError) -> bool {
+    matches!(error, LogError::Corrupt(_) | LogError::Io { kind: std::io::ErrorKind::UnexpectedEof, .. })
 }
 
 fn sled_error(dir: &Path, index: Option<u64>, error: sled::Error) -> LogError {
