@@ -110,6 +110,9 @@ mod tests {
     /// Asserts that each forum is on so many anchors, and that nothing moves any more.
     fn assert_on_anchors(world: &mut World, count: usize) {
         world.settle(300);
+        // A surplus copy goes only after the last new one is confirmed.
+        world.confirm();
+        world.settle(300);
         for forum in world.state.forums() {
             let anchors = forum.serving().filter(|id| world.state.peer(*id).unwrap().is_anchor());
             assert_eq!(anchors.count(), count, "{}", forum.id);
