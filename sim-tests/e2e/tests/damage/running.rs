@@ -194,10 +194,10 @@ impl Server {
     }
 
     /// Returns how the case has ended.
-    async fn survive(&mut self, case: &Case) -> Result<&'static str> {
+    async fn survive(&mut self, case: &Case) -> Result<String> {
         let path = walk(&self.folder(case.whose))?.remove(&case.kind);
         let Some(path) = path.filter(|path| harms_of(path).contains(&case.harm)) else {
-            return Ok("the file was only temporary");
+            return Ok("the file was only temporary".to_owned());
         };
         case.harm.strike_in_use(&path)?;
         let text = "written after the harm";
@@ -212,8 +212,10 @@ impl Server {
         self.start_both().await?;
 
         match retry(async || self.check_has_everything(text).await).await {
-            Ok(()) => Ok("nothing is lost"),
-            Err(_) if has_warned && case.may_lose() => Ok("the status has said what is lost"),
+            Ok(()) => Ok("nothing is lost".to_owned()),
+            Err(error) if has_warned && case.may_lose() => {
+                Ok(format!("the status has warned of a loss: {error:#}\n{}", status.out))
+            }
             Err(error) => Err(error.context(format!("before the restart: {check:?}\n{status:?}"))),
         }
     }
