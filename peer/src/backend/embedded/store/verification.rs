@@ -74,7 +74,7 @@ mod tests {
         *,
     };
 
-    fn store_with_messages(dir: &Path) -> Store {
+    fn store_with_messages(dir: &Path, count: u32) -> Store {
         let store = Store::open(dir, WriteMode::WhenTold).unwrap();
         let row = |id| v1::MessageStored {
             id,
@@ -83,7 +83,7 @@ mod tests {
             text: format!("word{id}"),
             ..Default::default()
         };
-        store.write((1..=20).map(row).map(Change::Message).collect(), 7).unwrap();
+        store.write((1..=count).map(row).map(Change::Message).collect(), 7).unwrap();
         store.flush().unwrap();
         store
     }
@@ -96,7 +96,7 @@ mod tests {
     #[test]
     fn an_intact_database_passes_and_no_longer_needs_its_log() {
         let dir = tempfile::tempdir().unwrap();
-        let store = store_with_messages(dir.path());
+        let store = store_with_messages(dir.path(), 20);
         fs::remove_file(dir.path().join(LOCK)).unwrap();
         assert!(!check(&store).unwrap());
         assert_eq!(fs::metadata(dir.path().join(WAL)).unwrap().len(), 0);
@@ -115,7 +115,7 @@ mod tests {
             "ALTER TABLE tbl_user RENAME TO tbl_uses",
         ] {
             let dir = tempfile::tempdir().unwrap();
-            let store = store_with_messages(dir.path());
+            let store = store_with_messages(dir.path(), 20);
             Connection::open(dir.path().join(DATABASE)).unwrap().execute_batch(change).unwrap();
             assert!(matches!(check(&store), Err(BackendError::Damaged(_))), "{change}");
             assert!(store.check().is_err(), "{change}");
@@ -127,7 +127,7 @@ mod tests {
         // Another process does the damage, because closing a file here would release SQLite's locks on it.
         for (program, flag) in [("rm", "-f"), ("truncate", "-s100")] {
             let dir = tempfile::tempdir().unwrap();
-            let store = store_with_messages(dir.path());
+            let store = store_with_messages(dir.path(), 20);
             assert!(Command::new(program).arg(flag).arg(dir.path().join(WAL)).status().unwrap().success());
             assert!(matches!(check(&store), Err(BackendError::Damaged(_))), "{program}");
             let saved = Salvage::of_set_aside(dir.path());
@@ -138,7 +138,8 @@ mod tests {
     #[test]
     fn a_damaged_search_index_costs_no_rows() {
         let dir = tempfile::tempdir().unwrap();
-        let store = store_with_messages(dir.path());
+        // A small forum is not indexed.
+        let store = store_with_messages(dir.path(), 4096);
         let other = Connection::open(dir.path().join(DATABASE)).unwrap();
         assert!(
             other.execute("UPDATE word_index_data SET block = x'ffffffffffff' WHERE id > 10", []).unwrap()
