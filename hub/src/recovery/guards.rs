@@ -11,7 +11,7 @@ use anyhow::{Context, Result, bail, ensure};
 use loop_backup::DailyFolder;
 use loop_hub_recovery::advice::{PREFER_ARCHIVE, RECOVER, is_alone};
 use loop_net::paths;
-use loop_proto::hub_folder::{FORMAT_FILE, LOG_FOLDER, SNAPSHOT_FOLDER};
+use loop_proto::hub_folder::{ANCHOR_FOLDER, LOG_FOLDER, OPS_ADDRESS_FILE, SNAPSHOT_FOLDER};
 use loop_raft_store::log_store::disk::{LOCK, RealDir};
 
 use crate::config::HubConfig;
@@ -69,11 +69,13 @@ pub fn check_has_log(config: &HubConfig) -> Result<()> {
 
 /// Fails if a hub that is alone has lost its log and snapshot, and has a daily backup. It would begin as a new server.
 fn check_has_no_backup(config: &HubConfig) -> Result<()> {
-    let has_run = config.data_dir.join(FORMAT_FILE).exists();
+    let dir = &config.backups.dir;
+    // A folder of backups elsewhere may be left from an earlier installation, so the data folder must show that a hub has run in it.
+    let has_run = dir.starts_with(&config.data_dir)
+        || [ANCHOR_FOLDER, OPS_ADDRESS_FILE].iter().any(|name| config.data_dir.join(name).exists());
     if !has_run || config.await_restore || !is_alone(&config.consensus()) {
         return Ok(());
     }
-    let dir = &config.backups.dir;
     ensure!(
         DailyFolder::new(dir.clone()).list().is_empty(),
         "the Raft log and the snapshot in {} are missing, but {} has daily backups. To get the server back, {RECOVER}. \

@@ -5,6 +5,7 @@ use std::{fs, path::Path};
 use anyhow::{Context, Result, ensure};
 use loop_sim_tests::{
     client::client,
+    expect::eventually,
     installation::{Installation, NO_BACKUPS, PATIENCE},
     site::Person,
 };
@@ -53,7 +54,7 @@ async fn a_server_without_log_and_snapshot_comes_back_from_its_own_backup_by_the
     owner.write(&forum, "in the backup").await?;
     back_up_now(&hub).await?;
     assert_eq!(listed(&hub, "is_verified").await?, json!([true]));
-    assert_exit(&hub, "duties", 0, "backups on h1").await?;
+    assert_exit(&hub, "duties", 0, "backups h1 ok").await?;
     assert_exit(&hub, "status", 0, "and that too unless it is on another machine").await?;
     owner.write(&forum, "after the backup").await?;
     // A check waits until the anchor has all of this on disk.
@@ -117,7 +118,13 @@ async fn old_backups_go_with_what_was_erased_and_another_servers_stay() -> Resul
 #[tokio::test(flavor = "multi_thread")]
 async fn a_backup_that_would_fill_the_disk_is_not_made_and_status_says_so() -> Result<()> {
     // No disk has this much free.
-    let hub = start("--standalone --min-free-mib 1000000000").await?;
+    let mut hub = Installation::hub()?.without(NO_BACKUPS);
+    hub.start("--standalone --min-free-mib 1000000000")?;
+    eventually("a connected anchor", PATIENCE, || async {
+        ensure!(hub.hubctl("--json status").await?.json()?["connected_peers"] == 1);
+        Ok(())
+    })
+    .await;
     let said = back_up_now(&hub).await?;
     assert!(said.contains("it would leave less than"), "{said}");
     assert_eq!(names_in(&hub.data_dir().join("backups"))?, [""; 0]);
