@@ -54,7 +54,8 @@ const CLASSIC: &str = "Replacing a node-multi-server-chat server";
 /// (node-id = 1). A flag overrides the environment, which overrides the file. The guides are in docs/operators; the
 /// Debian package has them in /usr/share/doc/loop-hub/.
 #[derive(Parser)]
-#[command(name = "loop-hub", version)]
+// Without the precedence, `--standalone recover` would give the flag the value "recover".
+#[command(name = "loop-hub", version, subcommand_precedence_over_arg = true)]
 struct Cli {
     /// TOML file with any of the options below
     #[arg(long, env = "LOOP_HUB_CONFIG")]

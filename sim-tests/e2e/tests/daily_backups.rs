@@ -1,9 +1,10 @@
 //! A hub backs itself up, keeps the newest backups, and comes back from them by the advice that it prints.
 
-use std::{fs, path::Path};
+use std::{fs, path::Path, process::Output};
 
 use anyhow::{Context, Result, ensure};
 use loop_sim_tests::{
+    children,
     client::client,
     expect::eventually,
     installation::{Installation, NO_BACKUPS, PATIENCE},
@@ -11,6 +12,7 @@ use loop_sim_tests::{
 };
 use reqwest::{Method, Response};
 use serde_json::{Value, json};
+use tokio::process::Command;
 
 use crate::{erasure::files_with, integrity::assert_exit};
 
@@ -40,6 +42,20 @@ async fn start(flags: &str) -> Result<Installation> {
     Ok(hub)
 }
 
+/// Runs the first command in the hub's log word for word. Only the environment names the test's folder and ports.
+async fn run_printed_command(hub: &Installation) -> Result<Output> {
+    let log = hub.log();
+    let line = log.split('`').find_map(|quoted| quoted.strip_prefix("loop-hub "));
+    let mut command = Command::new(hub.command("")?.as_std().get_program());
+    command.args(line.with_context(|| format!("no command in {log}"))?.split(' '));
+    command.env("LOOP_HUB_DATA_DIR", hub.data_dir());
+    for port in ["http", "grpc", "ops"] {
+        let address = hub.flag(&format!("--{port}-listen")).context("no port")?;
+        command.env(format!("LOOP_HUB_{}_LISTEN", port.to_uppercase()), address);
+    }
+    Ok(children::output(&mut command).await?)
+}
+
 fn names_in(folder: &Path) -> Result<Vec<String>> {
     fs::read_dir(folder)?.map(|entry| Ok(entry?.file_name().display().to_string())).collect()
 }
@@ -65,10 +81,9 @@ async fn a_server_without_log_and_snapshot_comes_back_from_its_own_backup_by_the
         hub.kill().await?;
         lost.split(' ').try_for_each(|name| fs::remove_dir_all(hub.data_dir().join(name)))?;
         ensure!(!hub.starts().await?, "it has begun as a new server: {}", hub.log());
-        let log = hub.log();
-        let advice = log.split('`').find_map(|quoted| quoted.strip_prefix("loop-hub --standalone "));
-        let said = hub.run(advice.with_context(|| format!("no command in {log}"))?).await?;
-        ensure!(said.code == Some(3) && said.out.contains("the daily backup"), "{said:?}");
+        let said = run_printed_command(&hub).await?;
+        let report = String::from_utf8_lossy(&said.stdout);
+        ensure!(said.status.code() == Some(3) && report.contains("the daily backup"), "{said:?}");
 
         ensure!(hub.starts().await?, "{}", hub.log());
         assert_eq!(owner.read(&forum).await?.len(), messages);

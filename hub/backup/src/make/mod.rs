@@ -8,12 +8,13 @@ mod locks;
 mod people;
 pub mod report;
 pub mod room;
+mod steps;
 
 use std::{
     collections::BTreeSet,
-    fs::{self, DirBuilder, File, OpenOptions},
+    fs::{self, DirBuilder},
     io::{self, Write},
-    os::unix::fs::{DirBuilderExt, OpenOptionsExt},
+    os::unix::fs::DirBuilderExt,
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -29,10 +30,12 @@ use prost::Message;
 use sha2::{Digest, Sha256};
 use tokio::{task::spawn_blocking, time::sleep};
 
+pub(crate) use self::steps::unwritable;
 use self::{
     files::FileBackup,
     people::{SavedSites, save_sessions, tombstones_file, write_people},
     report::{BackupReport, Missing},
+    steps::{AGAIN_AFTER, TRIES, create, patiently},
 };
 use crate::{
     folder::{
@@ -44,9 +47,6 @@ use crate::{
 
 /// Copies made at once. A peer gives four.
 const AT_ONCE: usize = 3;
-/// How often hubs are asked for something before it is given up, and how long it is waited between.
-const TRIES: u32 = 3;
-const AGAIN_AFTER: Duration = Duration::from_secs(2);
 
 /// What is to be done.
 pub struct NewBackup<'a> {
@@ -351,17 +351,6 @@ async fn compare_with_others(admin: &Admin, header: &mut v1::CheckpointHeader) -
     }
 }
 
-/// Asks again if nobody answers: what was copied before is of no use without this.
-async fn patiently<T>(ask: impl AsyncFn() -> Result<T, AdminError>) -> Result<T, AdminError> {
-    for _ in 1..TRIES {
-        match ask().await {
-            Err(AdminError::Unreachable { .. }) => sleep(AGAIN_AFTER).await,
-            done => return done,
-        }
-    }
-    ask().await
-}
-
 /// A folder of the operator's own. What is in one already is not to be mixed with this.
 pub(crate) fn make_folder(dir: &Path) -> Result<(), AdminError> {
     let made = DirBuilder::new().recursive(true).mode(0o700).create(dir);
@@ -373,15 +362,6 @@ pub(crate) fn make_folder(dir: &Path) -> Result<(), AdminError> {
             dir.display()
         ))),
     }
-}
-
-/// An empty file that only its owner may read: everything is in it that was said.
-fn create(path: &Path) -> io::Result<File> {
-    OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(path)
-}
-
-pub(crate) fn unwritable(path: &Path, error: &io::Error) -> AdminError {
-    AdminError::Usage(format!("cannot write {}: {error}", path.display()))
 }
 
 fn in_a_line(error: &AdminError) -> String {

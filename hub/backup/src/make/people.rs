@@ -14,7 +14,7 @@ use loop_proto::{
     v1::{self, import_part::Kind as Part, site_entry::Value},
 };
 
-use super::{create, patiently, unwritable};
+use super::steps::{create, patiently, unwritable};
 use crate::{folder::SESSIONS, import::batch::Batch};
 
 /// The table of sites. It waits in a file without a name, because it is read before the accounts and written after them.

@@ -20,7 +20,11 @@ use loop_proto::{
     time::millis,
 };
 use loop_raft_store::machine::HubState;
-use tokio::{sync::oneshot, task::spawn_blocking, time::Instant};
+use tokio::{
+    sync::oneshot,
+    task::spawn_blocking,
+    time::{Instant, sleep},
+};
 
 use super::thread::on_own_thread;
 
@@ -73,8 +77,12 @@ impl Work for DailyWork {
     fn pass(&mut self) -> BoxFuture<'_, Result<(), Failure>> {
         Box::pin(async {
             self.retry_after = None;
-            let group = self.shared.log.group_id();
             let is_asked = self.shared.is_asked.swap(false, Ordering::Relaxed);
+            // A new group gets its id within seconds of its start.
+            while is_asked && self.shared.log.group_id() == 0 && Instant::now() < self.not_before {
+                sleep(Duration::from_millis(100)).await;
+            }
+            let group = self.shared.log.group_id();
             // A backup of a server without its data would take the place of real ones.
             if group == 0 || self.shared.health.awaits_restore() {
                 let refusal = Failure::retry("this server has no data yet: see `hubctl status`");
