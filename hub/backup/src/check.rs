@@ -11,11 +11,15 @@ use crate::progress::Progress;
 /// Checks the peers' folders and the archive too. They come first, because a peer may replace its database.
 pub async fn check_with_peers(admin: &Admin, progress: Progress) -> Result<CheckReport, AdminError> {
     let done = progress("checking the peers' folders and the archive", 0);
-    let peers = admin.check_peers().await?.peers;
+    let peers = admin.check_peers().await;
     drop(done);
 
     let mut report = check(admin, progress).await?;
-    peers.into_iter().for_each(|peer| report.add_peer(peer));
+    match peers {
+        Ok(reply) => reply.peers.into_iter().for_each(|peer| report.add_peer(peer)),
+        // That is no reason to leave the forums and files unchecked.
+        Err(_) => report.unfinished_copies += 1,
+    }
     Ok(report)
 }
 
@@ -159,12 +163,6 @@ impl CheckReport {
     pub fn problem(&self) -> Option<AdminError> {
         Some(if self.lost() > 0 {
             AdminError::Unequal("no connected peer has a good copy of what is listed as lost: `hubctl restore DIR` repairs it from a backup. To give up a file, run `hubctl erase image PATH` or `hubctl static remove PATH`".to_owned())
-        } else if let Some(DamagedFolder { peer, part, .. }) =
-            self.damaged_folders.iter().find(|one| !one.repaired)
-        {
-            AdminError::Unequal(format!(
-                "p{peer} could not repair its {part}: keep it running, and read its log"
-            ))
         } else if let Some(forum) = self.undecided.first() {
             AdminError::Unequal(format!(
                 "copies differ, and the hubs cannot safely replace one: see `hubctl verify f{forum}`"
@@ -172,6 +170,12 @@ impl CheckReport {
         } else if let Some(forum) = self.with_gap.first() {
             AdminError::Unfinished(format!(
                 "forums that lack records were not checked: see `hubctl forum show f{forum}`"
+            ))
+        } else if let Some(DamagedFolder { peer, part, .. }) =
+            self.damaged_folders.iter().find(|one| !one.repaired)
+        {
+            AdminError::Unequal(format!(
+                "p{peer} could not repair its {part}: keep it running, and read its log"
             ))
         } else if self.unfinished_copies > 0 {
             AdminError::Unfinished("some peers did not answer, are still being repaired, or have no room for that: see `hubctl peers`, and run this again".to_owned())

@@ -86,11 +86,10 @@ async fn forget_entries(hub: &mut Installation) -> Result<()> {
     })
     .await;
     hub.kill().await?;
-    ensure!(hub.starts().await?, "{}", hub.log());
-    Ok(())
+    hub.start("")
 }
 
-/// Follows the advice of a recovery's `report`, and starts the server.
+/// Follows the advice of a recovery's `report`, starts the server, and expects the first message.
 async fn recover_earlier_copy(
     hub: &mut Installation,
     key: &Key,
@@ -100,7 +99,14 @@ async fn recover_earlier_copy(
     let advice = report.out.split_once("an earlier copy").and_then(|(_, rest)| rest.split('`').nth(1));
     let flags = format!("--peer {} {}", peer.data_dir().display(), advice.context("no advice")?);
     let said = key.recover(hub, &flags).await?;
-    ensure!(said.code == Some(0) && hub.starts().await?, "{said:?}");
+    ensure!(said.code == Some(0), "{said:?}");
+    // A server whose only peer is paused can be read, but is never ready.
+    hub.start("")?;
+    let reader = Person::new(&hub.url, "Ben", 2)?;
+    eventually("the forum is back", PATIENCE, || async {
+        reader.read("tea").await?.concat().find("true words").context("not yet")
+    })
+    .await;
     Ok(())
 }
 
@@ -191,6 +197,7 @@ async fn a_damaged_forum_does_not_keep_the_others_out_of_the_archive() -> Result
     reword(&hub, id)?;
 
     forget_entries(&mut hub).await?;
+    hub.ready().await;
     peer.start("")?;
     archive_one_more(&hub, &ann, "cake").await?;
     assert_exit(&hub, "status", 5, "damaged on all their peers").await?;
@@ -204,9 +211,7 @@ async fn a_damaged_forum_does_not_keep_the_others_out_of_the_archive() -> Result
     );
     assert_eq!(ann.read("cake").await?.len(), 1);
     lose(&mut hub, scrap.path()).await?;
-    recover_earlier_copy(&mut hub, &key, &peer, &said).await?;
-    assert!(ann.read("tea").await?.concat().contains("true words"));
-    Ok(())
+    recover_earlier_copy(&mut hub, &key, &peer, &said).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -247,9 +252,7 @@ async fn a_returning_peer_keeps_a_changed_forum_until_its_volunteer_is_back() ->
     copy_folder(copy.path(), &keeper.data_dir())?;
     let said = key.recover(&hub, &format!("--peer {}", keeper.data_dir().display())).await?;
     lose(&mut hub, scrap.path()).await?;
-    recover_earlier_copy(&mut hub, &key, &keeper, &said).await?;
-    assert!(ann.read("tea").await?.concat().contains("true words"));
-    Ok(())
+    recover_earlier_copy(&mut hub, &key, &keeper, &said).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -291,7 +294,7 @@ async fn a_damaged_archive_and_damaged_keys_are_written_again() -> Result<()> {
         fs::remove_file(&identity)?;
     }
     assert_exit(&hub, "check", 1, "p1 could not repair its keys").await?;
-    reports(&hub, 8, "p1 cannot repair a file").await;
+    reports(&hub, 5, "p1 cannot repair a file").await;
 
     lose(&mut hub, scrap.path()).await?;
     peer.kill().await?;

@@ -25,8 +25,11 @@ use crate::{archive::Link, archive_progress::Progress};
 const PEERS_AT_ONCE: usize = 64;
 /// hubctl waits as long.
 const ALL_WITHIN: Duration = Duration::from_secs(3600);
-/// A peer gets this long for its folder, and more for each byte in it, up to a bound that a liar cannot raise.
-const FOLDER_WITHIN_MS: (u64, u64) = (30_000, 900_000);
+/// A peer gets this long for its folder, and again for its archive. Each byte on its disk adds to that.
+const WITHIN_MS_MIN: u64 = 30_000;
+const TRUSTED_WITHIN_MS: u64 = 900_000;
+/// A stranger can claim any size, and must not hold up the check for long.
+const UNTRUSTED_WITHIN_MS: u64 = 300_000;
 const BYTES_PER_MS: u64 = 2000;
 /// A repair is waited for this long. A large one goes on afterwards, and status shows it.
 const REPAIRED_WITHIN: Duration = Duration::from_secs(45);
@@ -56,9 +59,18 @@ pub(super) async fn check(
 
 async fn check_peer(cx: &AdminContext, peer: PeerId, at: PeerLocation) -> v1::PeerCheck {
     let mut found = v1::FolderReport::default();
-    let is_folder_done =
-        !at.can(v1::Capability::FolderCheck) || check_folder(cx, peer, at, &mut found).await.is_some();
-    let is_finished = is_folder_done && check_archive(cx, peer, &mut found).await.is_some();
+    let bytes = at.status().map_or(0, |status| status.disk_bytes);
+    let is_trusted = cx.log.read(|state| state.is_trusted(peer));
+    let bound_ms = if is_trusted { TRUSTED_WITHIN_MS } else { UNTRUSTED_WITHIN_MS };
+    let within_ms = (WITHIN_MS_MIN + bytes / BYTES_PER_MS).min(bound_ms);
+    let is_folder_done = !at.can(v1::Capability::FolderCheck)
+        || check_folder(cx, peer, at, within_ms, &mut found).await.is_some();
+    let is_finished = is_folder_done && check_archive(cx, peer, within_ms, &mut found).await.is_some();
+    for parts in [&mut found.repaired, &mut found.unrepaired] {
+        parts.retain(|part| FolderPart::try_from(*part).is_ok());
+        parts.sort_unstable();
+        parts.dedup();
+    }
     if found != v1::FolderReport::default() {
         tracing::warn!(%peer, ?found, "a peer's data folder was damaged");
     }
@@ -70,10 +82,9 @@ async fn check_folder(
     cx: &AdminContext,
     peer: PeerId,
     at: PeerLocation,
+    within_ms: u64,
     found: &mut v1::FolderReport,
 ) -> Option<()> {
-    let bytes = at.status().map_or(0, |status| status.disk_bytes);
-    let within_ms = (FOLDER_WITHIN_MS.0 + bytes / BYTES_PER_MS).min(FOLDER_WITHIN_MS.1);
     let kind = v1::rows_request::Kind::FolderCheck(v1::FolderCheck { within_ms: within_ms as u32 });
     let request = v1::RowsRequest { kind: Some(kind), ..Default::default() };
     let ask = async |at: &PeerLocation| cx.mesh.ask_rows(peer, at, request.clone()).await?.folder;
@@ -105,17 +116,23 @@ async fn check_folder(
 }
 
 /// Returns `None` if the peer does not answer, or its copy is still being sent again.
-async fn check_archive(cx: &AdminContext, peer: PeerId, found: &mut v1::FolderReport) -> Option<()> {
+async fn check_archive(
+    cx: &AdminContext,
+    peer: PeerId,
+    within_ms: u64,
+    found: &mut v1::FolderReport,
+) -> Option<()> {
     let progress = || cx.health.archive.copies.lock().get(&peer).cloned();
     let has_copy = progress().is_some_and(|progress| progress.copy.at_ms > 0);
-    if !has_copy || !is_archive_damaged(cx, peer).await.ok()? {
+    let read_back = timeout(Duration::from_millis(within_ms), is_archive_damaged(cx, peer));
+    if !has_copy || !read_back.await.ok()?.ok()? {
         return Some(());
     }
 
     cx.health.archive.update(peer, Progress::note_damaged);
     found.push_repaired(FolderPart::Archive);
     let sent_again = async {
-        // Nothing is written to a spare copy, and it no longer counts.
+        // A spare copy is not sent again. It no longer counts, and the supervisor deletes it.
         while progress().is_some_and(|progress| progress.is_chosen && progress.copy.verified_index == 0) {
             sleep(POLL_EVERY).await;
         }

@@ -148,7 +148,7 @@ impl Supervisor {
         let (chosen, state) = (enlist(cx), cx.log.read(HubState::holders_only));
         let mut jobs = BTreeMap::new();
         let copies = cx.health.archive.copies.lock().clone();
-        for (peer, Progress { copy, .. }) in copies {
+        for (peer, Progress { copy, is_damaged, .. }) in copies {
             let Some(at) = cx.mesh.presence.find(peer).filter(|at| at.can(v1::Capability::Archive)) else {
                 continue;
             };
@@ -156,6 +156,7 @@ impl Supervisor {
                 state.secrets().former_archives.iter().any(|former| former.peer_id == peer.get());
             let is_outdated = copy.scrubbed_as_of_ms < scrubbed_as_of_ms(&state)
                 || has_former_key
+                || is_damaged
                 || !state.peer(peer).is_some_and(Peer::stays);
             if !chosen.contains(&peer) {
                 let must_go = !state.has_archive() || is_outdated && cx.health.can_spare_archive_of(peer);

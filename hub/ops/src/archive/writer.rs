@@ -16,7 +16,10 @@ use loop_proto::{
     breakage::{self, Breakage},
     v1::{self, ArchiveCondition, archive_call::Kind},
 };
-use loop_raft_store::{log_store::Sink, machine::HubState};
+use loop_raft_store::{
+    log_store::Sink,
+    machine::{HubState, level},
+};
 use prost::Message;
 use tokio::{
     sync::{Mutex, watch},
@@ -57,6 +60,9 @@ const ROOM_RETRY_AFTER: Duration = Duration::from_secs(120);
 const PROBE_AFTER: Duration = Duration::from_secs(20);
 /// Pieces that are read back from a new generation, beside its table of contents.
 const SAMPLES: usize = 4;
+
+const EARLIER_IS_KEPT: &str = ". It keeps an earlier copy of those forums, which erasures do not reach. To give a forum up, remove its \
+                               lost peers, and run `hubctl forum accept-loss`";
 
 /// How far all copies are to reach.
 #[derive(Clone)]
@@ -215,7 +221,7 @@ impl Writer {
                 let is_replaceable =
                     match shared.work.run(move || open_with_former_key(&config, &sealed)).await? {
                         Some(head) => !log.read(|state| is_forgotten(&head, state, end.index)),
-                        None => has_had_copy,
+                        None => has_had_copy || is_damaged,
                     };
                 if !is_replaceable {
                     link.call(Kind::SetAside(true)).await?;
@@ -525,7 +531,9 @@ impl Writer {
         let room = Room::of(&self.last_answer);
         let (shared, link, index) = (self.shared.clone(), self.link.clone(), self.position.index);
         let is_continued = self.head.is_some();
-        let keeps_previous = !is_continued && self.has_waited;
+        // A leader of release 1.0.0 would delete the pieces of an earlier generation.
+        let may_keep = self.shared.cx.log.read(HubState::level) >= level::SAFE_DEFAULTS;
+        let keeps_previous = !is_continued && self.has_waited && may_keep;
         Ok(AbortOnDropHandle::new(tokio::spawn(async move {
             let mut capture = shared.capture(&link);
             let previous = link.generation(&shared.cipher).await?;
@@ -607,6 +615,9 @@ impl Writer {
             (copy.at_ms, copy.bytes) = (at_ms.max(self.position.at_ms), self.last_answer.bytes);
             copy.lacking = u32::try_from(self.missing.len() + self.damaged_forums).unwrap_or(u32::MAX);
             copy.failure = self.failure();
+            if self.has_earlier() && !copy.failure.is_empty() {
+                copy.failure.push_str(EARLIER_IS_KEPT);
+            }
             // An earlier generation still has what was erased since.
             if let Some(written) = self.written.as_ref().filter(|_| !self.has_earlier()) {
                 copy.scrubbed_as_of_ms = copy.scrubbed_as_of_ms.max(written.scrubbed_as_of_ms);

@@ -204,7 +204,12 @@ impl Store {
                 && verification::open(&dir).and_then(|new| verification::read_all(new, &dir, within)).is_ok();
             if is_repaired { Ok(true) } else { Err(verification::give_up(connection, &dir, damage)) }
         };
-        self.writer.run_alone(repair, &|| {})
+        self.writer.run_alone(repair, &|| {}).map_err(|error| match error {
+            BackendError::Unavailable(why) => {
+                BackendError::Fatal(format!("the database is damaged, and its rows cannot be saved: {why}"))
+            }
+            other => other,
+        })
     }
 
     /// Passes on what came of reading. Damage that it tells of ends all use of the database.

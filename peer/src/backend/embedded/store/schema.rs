@@ -6,7 +6,6 @@ use super::error::failed;
 use crate::backend::BackendError;
 
 /// Version of the tables below. A newer one is refused, an older one would be brought up to date here.
-/// The version of the tables that this program writes.
 pub const VERSION: i32 = 4;
 
 /// What brings a database from each version to the next.

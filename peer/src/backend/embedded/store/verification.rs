@@ -51,11 +51,15 @@ pub fn empty_log(connection: &mut Connection) -> Result<(), BackendError> {
 }
 
 /// Saves what the writer's cache still has intact, and returns the error that ends all use of the database.
+///
+/// Without room for that, it returns `Unavailable`, and the database stays open.
 pub fn give_up(connection: &Connection, dir: &Path, damage: String) -> BackendError {
     // Otherwise closing it would copy a damaged log over intact pages.
     let _ = connection.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, true);
-    if let Err(error) = vanished::rescue(connection, dir) {
-        tracing::debug!(%error, "the damaged database cannot be copied");
+    match vanished::rescue(connection, dir) {
+        Err(no_room @ BackendError::Unavailable(_)) => return no_room,
+        Err(error) => tracing::warn!(%error, "the damaged database cannot be copied"),
+        Ok(()) => {}
     }
     BackendError::Damaged(damage)
 }
