@@ -4,7 +4,6 @@ use std::{fs, path::Path, process::Output};
 
 use anyhow::{Context, Result, ensure};
 use loop_sim_tests::{
-    children,
     client::client,
     expect::eventually,
     installation::{Installation, NO_BACKUPS, PATIENCE},
@@ -53,7 +52,7 @@ async fn run_printed_command(hub: &Installation) -> Result<Output> {
         let address = hub.flag(&format!("--{port}-listen")).context("no port")?;
         command.env(format!("LOOP_HUB_{}_LISTEN", port.to_uppercase()), address);
     }
-    Ok(children::output(&mut command).await?)
+    Ok(command.output().await?)
 }
 
 fn names_in(folder: &Path) -> Result<Vec<String>> {
