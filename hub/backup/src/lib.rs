@@ -16,6 +16,7 @@ mod folder;
 mod import;
 mod make;
 mod moving;
+mod options;
 mod progress;
 mod restore;
 
@@ -39,6 +40,7 @@ pub use moving::{
     move_in::{MoveIn, MoveInReport},
     move_out::{MoveOut, MoveOutReport},
 };
+pub use options::LOST_PASSWORD;
 pub use progress::{Counter, Progress, log_progress};
 pub use restore::{
     Restore,

@@ -7,6 +7,7 @@ use super::{
     AssistedForums, HubConfig, PlacementConfig, ScriptsConfig, assist,
     error::{ConfigError, invalid},
     mail,
+    start_options::{OPERATOR, lacks_password},
 };
 
 impl HubConfig {
@@ -17,8 +18,15 @@ impl HubConfig {
             let option = stored.iter().find(|option| option.name == name);
             all.set_cluster_option(name, option.and_then(|option| option.value.as_deref()))?;
         }
+        if stored.iter().any(lacks_password) {
+            all.smtp_url = None;
+            all.mail_from = None;
+        }
         let shared_options = all.to_toml().or_else(|error| invalid(error.to_string()))?.into();
-        all.insecure_plaintext = Some(stored.iter().any(|option| option.allows_plaintext));
+        // A hub withdraws its own permission with its flag. An operator's order lasts, so it needs the flag of the hub that sends.
+        let is_allowed = |option: &v1::ClusterOption| option.hub_id != OPERATOR || self.insecure_plaintext;
+        all.insecure_plaintext =
+            Some(stored.iter().any(|option| option.allows_plaintext && is_allowed(option)));
 
         let mut config = Self {
             shared_options,

@@ -54,7 +54,7 @@ pub use placement::PlacementConfig;
 pub use realtime::RealtimeConfig;
 pub use scripts::ScriptsConfig;
 pub use start_options::StartOptions;
-pub(crate) use start_options::shown_value;
+pub(crate) use start_options::{OPERATOR, lacks_password, shown_value};
 
 use self::{error::invalid, memory::MIB};
 use loop_net::{proxies::TrustedProxies, secret::Secret, traces::TracesConfig};

@@ -2,10 +2,14 @@
 
 use std::fmt;
 
+use loop_backup::LOST_PASSWORD;
 use loop_hub_options::cluster::{SMTP_URL, names};
 use loop_proto::{ids::HubId, v1};
 
 use super::{options::Options, urls::masked};
+
+/// The `hub_id` of an option that an operator has set.
+pub const OPERATOR: u64 = 0;
 
 /// These are one hub's proposals for the whole cluster. They print without the mail password.
 #[derive(Clone)]
@@ -40,8 +44,13 @@ impl fmt::Debug for StartOptions {
     }
 }
 
+/// Returns whether this is a mail server that has come from a backup, and whose password has not been entered again.
+pub fn lacks_password(option: &v1::ClusterOption) -> bool {
+    option.name == SMTP_URL && option.value.as_ref().is_some_and(|url| url.contains(LOST_PASSWORD))
+}
+
 /// Returns the value of an option as logs and answers may show it.
 pub fn shown_value(option: &v1::ClusterOption) -> Option<String> {
     let value = option.value.as_deref()?;
-    Some(if option.name == SMTP_URL { masked(value) } else { value.to_owned() })
+    Some(if option.name == SMTP_URL && !lacks_password(option) { masked(value) } else { value.to_owned() })
 }

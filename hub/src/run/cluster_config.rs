@@ -25,14 +25,17 @@ use parking_lot::Mutex;
 
 use super::{
     live_config::LiveConfig,
-    option_rules::{MailTrial, OPERATOR, Start, find, put},
+    option_rules::{MailTrial, Start, find, put},
 };
-use crate::config::{HubConfig, shown_value};
+use crate::config::{HubConfig, OPERATOR, lacks_password, shown_value};
 
 /// A busy log is looked at only this often. A start that is not stored yet is retried as often.
 const LOOK_EVERY: Duration = Duration::from_millis(200);
 /// An operator's value may be this long. The configuration is in the first frame of a snapshot, which must stay small.
 const VALUE_BYTES_MAX: usize = 4096;
+
+const PASSWORD_IS_LOST: &str = "no mail is sent, because a backup does not have the mail password: enter it again in the dashboard, or \
+                                with `hubctl config set smtp-url=-`";
 
 const CONFIGURATION: Duty = Duty {
     name: "configuration",
@@ -86,6 +89,20 @@ impl ClusterConfig {
     pub fn notes(&self) -> Vec<String> {
         let overruled = self.describe().into_iter().filter(|option| !option.overruled_hubs.is_empty());
         let mut notes = Vec::from_iter(overruled.map(|option| overruled_note(&option)));
+        let stored = self.stored();
+        let members = self.members();
+        let start = Start { stored: &stored, own: &self.own, members: &members };
+        notes.extend(start.leftovers().map(leftover_note));
+
+        let public_url = find(&stored.options, "public-url").and_then(|option| option.value.as_deref());
+        // In a larger cluster each hub has its own name.
+        if let (Some(public_url), Some(domain), [_]) = (public_url, &self.config.domain_url, &members[..])
+            && !public_url.starts_with(domain)
+        {
+            notes.push(format!(
+                "links lead to {public_url}, and not to this server's --domain: `hubctl config set public-url={domain}` changes that"
+            ));
+        }
         if self.in_force.lock().lacks_assist {
             notes.push(
                 "this hub introduces no browsers to one another until it is started without `--assist false`"
@@ -229,6 +246,9 @@ impl Work for &ClusterConfig {
             if can_store && self.has_work() {
                 self.store_start().await?;
             }
+            if self.in_force.lock().options.iter().any(lacks_password) {
+                return Err(Failure::alarm(Urgency::NotUrgent, PASSWORD_IS_LOST));
+            }
             let error = self.in_force.lock().error.clone();
             error.map_or(Ok(()), |why| {
                 let sentence = format!(
@@ -240,7 +260,9 @@ impl Work for &ClusterConfig {
     }
 
     fn pause(&self) -> Option<Duration> {
-        self.has_work().then_some(LOOK_EVERY)
+        // An upgrade can take days, while a new cluster reaches its feature level in a moment.
+        let is_upgrading = (level::FIRST + 1..level::SAFE_DEFAULTS).contains(&self.log.read(HubState::level));
+        self.has_work().then_some(if is_upgrading { LOOK_EVERY * 5 } else { LOOK_EVERY })
     }
 }
 
@@ -282,6 +304,15 @@ fn source(option: Option<&v1::ClusterOption>) -> String {
         Some(OPERATOR) => "operator".to_owned(),
         Some(hub) => format!("h{hub}"),
     }
+}
+
+fn leftover_note(option: &v1::ClusterOption) -> String {
+    let name = &option.name;
+    let value = option.value();
+    format!(
+        "--{name} {value} holds for all hubs, although none is started with it any more: keep it with `hubctl config set {name}={value}`, \
+         or end it with `hubctl config unset {name}`"
+    )
 }
 
 fn overruled_note(option: &v1::OptionInForce) -> String {

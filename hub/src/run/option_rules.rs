@@ -2,12 +2,17 @@
 //!
 //! The configuration remembers each hub's previous start. An option counts when it differs from that, so a restart undoes nothing, and
 //! two hubs with different options do not take turns. A hub without a previous start only fills gaps.
+//!
+//! A *gap* is an option for which the cluster has no value. A value is *typed* if it comes from a hub's flags, environment or `--config`.
+//! It is *implied* if the hub has got it by its code, from a recovery, or from `--domain`.
 
 use loop_hub_options::cluster::{FAMILIES, MAIL_FROM, SMTP_URL};
 use loop_proto::v1::{ClusterOption, Configuration, StartOptions};
 
-/// The `hub_id` of an option that an operator has set.
-pub const OPERATOR: u64 = 0;
+use crate::config::OPERATOR;
+
+/// These options let others do more, so the operator is told if no hub was given the value that is in force.
+const PERMISSIONS: [&str; 4] = ["realtime", "assist", "webhook-networks", "plugin-peers"];
 /// A mail server accepts only certain senders, so these two come from the same hub if they are chosen by a trial.
 const MAIL_ACCOUNT: [&str; 2] = [SMTP_URL, MAIL_FROM];
 
@@ -45,6 +50,10 @@ fn is_same(a: &ClusterOption, b: &ClusterOption) -> bool {
 
 fn find_same<'a>(options: &'a [ClusterOption], wanted: &ClusterOption) -> Option<&'a ClusterOption> {
     find(options, &wanted.name).filter(|option| is_same(option, wanted))
+}
+
+fn is_off(option: &ClusterOption) -> bool {
+    matches!(option.value.as_deref(), Some("false" | ""))
 }
 
 impl Start<'_> {
@@ -95,6 +104,15 @@ impl Start<'_> {
             .collect()
     }
 
+    /// Returns the permissions that have outlived the hub or the option from which they came.
+    pub fn leftovers(&self) -> impl Iterator<Item = &ClusterOption> {
+        self.stored.options.iter().filter(|stored| {
+            let is_typed_here = find_same(&self.own.options, stored).is_some_and(|own| !own.is_implied);
+            let is_wanted = stored.hub_id == OPERATOR || is_typed_here || self.is_typed_elsewhere(stored);
+            PERMISSIONS.contains(&stored.name.as_str()) && !is_off(stored) && !is_wanted
+        })
+    }
+
     fn choose(&self, name: &str, family: &[&str], trial: MailTrial) -> Option<&ClusterOption> {
         let own = find(&self.own.options, name);
         let Some(stored) = find(&self.stored.options, name) else {
@@ -108,7 +126,12 @@ impl Start<'_> {
             (Some(_), _) => self.is_changed(name) || self.is_withdrawn(stored),
             (None, MailTrial::OnlyOwnWork) if MAIL_ACCOUNT.contains(&name) => true,
             (None, MailTrial::OnlyStoredWork) if MAIL_ACCOUNT.contains(&name) => false,
-            (None, _) => stored.is_implied && self.is_typed(name),
+            (None, _) => {
+                let closes = PERMISSIONS.contains(&name) && own.is_some_and(is_off);
+                stored.hub_id != OPERATOR
+                    && self.is_typed(name)
+                    && (closes || !self.is_typed_elsewhere(stored))
+            }
         };
         if takes_own { own } else { Some(stored) }
     }
@@ -122,12 +145,15 @@ impl Start<'_> {
 
     /// Returns whether this hub has been the last one that was started with a stored value, and no longer is.
     fn is_withdrawn(&self, stored: &ClusterOption) -> bool {
-        let is_held =
-            |start: &StartOptions| find_same(&start.options, stored).is_some_and(|option| !option.is_implied);
         stored.hub_id != OPERATOR
             && self.previous().is_some_and(|previous| find_same(previous, stored).is_some())
             && find_same(&self.own.options, stored).is_none()
-            && !self.other_starts().any(is_held)
+            && !self.is_typed_elsewhere(stored)
+    }
+
+    fn is_typed_elsewhere(&self, stored: &ClusterOption) -> bool {
+        self.other_starts()
+            .any(|start| find_same(&start.options, stored).is_some_and(|option| !option.is_implied))
     }
 
     fn is_typed(&self, name: &str) -> bool {
@@ -203,6 +229,8 @@ mod tests {
             ("another hub still has it",   &[(1, "replicas=1"), (2, "replicas=1"), (1, "")],               "replicas=1"),
             ("another value moves up",     &[(1, "replicas=1"), (2, "replicas=2"), (1, ""), (2, "replicas=2")], "replicas=2"),
             ("typed outranks inherited",   &[(2, "replicas~1"), (1, "replicas=2")],                        "replicas=2"),
+            ("of two hubs the closed one", &[(1, "realtime=true"), (2, "realtime=false")],                 "realtime=false"),
+            ("and never the open one",     &[(1, "realtime=false"), (2, "realtime=true")],                 "realtime=false"),
             ("an old copy stays unused",   &[(1, "replicas=2"), (2, "replicas=2"), (2, "replicas~1")],     "replicas=2"),
             ("a misfit fills no gap",      &[(1, "replicas-max=3"), (2, "replicas=4")],                    "replicas-max=3"),
             ("a change brings its family", &[(1, "replicas-max=3"), (2, ""), (2, "replicas=4")],           "replicas=4"),
@@ -221,6 +249,17 @@ mod tests {
                 assert!(again == stored, "{case}: h{} would change it again", own.hub_id);
             }
         }
+    }
+
+    #[test]
+    fn after_a_recovery_typed_options_count_and_other_permissions_are_reported() {
+        let lost = start(&Configuration::default(), 1, "replicas=2 realtime=true", MailTrial::Undecided);
+        let own = StartOptions { hub_id: 1, folder_id: 99, options: options(1, "replicas=1") };
+        let stored = Start { stored: &lost, own: &own, members: &[1] }.merge(MailTrial::Undecided, is_valid);
+        assert_eq!(values(&stored), "realtime=true replicas=1");
+
+        let recovered = Start { stored: &stored, own: &own, members: &[1] };
+        assert_eq!(Vec::from_iter(recovered.leftovers().map(|option| &option.name)), ["realtime"]);
     }
 
     #[test]

@@ -93,6 +93,16 @@ async fn an_option_of_one_hub_holds_for_all_and_a_restart_undoes_no_order() -> R
     leader.done(&format!("backup {}/new", backup.path().display())).await?;
     assert!(!has_password(backup.path())? && !has_password(&leader.data_dir().join("anchor"))?);
 
+    // A restore brings the operator's options back, and asks for the password.
+    let new = Installation::standalone().await?;
+    let restored = new.hubctl(&format!("restore {}/new", backup.path().display())).await?;
+    assert!(format!("{restored:?}").contains("mail password"), "{restored:?}");
+    assert_eq!(option(&new.done("config show").await?, "realtime")["value"], "true");
+    new.until("status asks for the password", "duties", |shown| shown.to_string().contains("mail password"))
+        .await;
+    new.done(&format!("config set smtp-url={}", follower.flag("--smtp-url").unwrap_or_default())).await?;
+    new.done("config test-mail olga@example.org").await?;
+
     // The failed test is forgotten together with its settings.
     follower.done("config unset smtp-url mail-from").await?;
     let has_mail_duty =

@@ -21,7 +21,7 @@ use prost::Message;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
-use crate::progress::Progress;
+use crate::{options::SavedOptions, progress::Progress};
 
 /// Hashes of all files, as `sha256sum --check` reads them. Written last.
 pub const SUMS: &str = "SHA256SUMS";
@@ -50,6 +50,8 @@ pub struct Contents {
     pub ids: NextIds,
     /// The bounds that differ from a new group's, by name.
     pub bounds: BTreeMap<String, u64>,
+    /// These are the cluster's options that the operator had set.
+    pub options: SavedOptions,
     /// Its `message.key` is missing or damaged. Nothing in a backup needs that file.
     #[serde(skip)]
     pub has_lost_key: bool,

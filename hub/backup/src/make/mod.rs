@@ -42,6 +42,7 @@ use crate::{
         CONTENTS, DETAILS, Kept, NextIds, Previous, SESSIONS, SUMS, TOMBSTONES, Verification, hash_of,
         index::INDEX,
     },
+    options,
     progress::Progress,
 };
 
@@ -109,6 +110,7 @@ impl NewBackup<'_> {
             .filter(|bound| bound.value != bound.at_first)
             .map(|bound| (bound.name, bound.value))
             .collect();
+        report.options = patiently(async || options::fetch(admin).await).await?;
         report.ids = NextIds::from(patiently(async || admin.ids().await).await?);
         let published = patiently(async || FileBackup::published(admin, self.without_majority).await).await;
         let images = patiently(async || FileBackup::images(admin, &forums).await).await;

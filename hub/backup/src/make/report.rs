@@ -27,6 +27,9 @@ pub struct BackupReport {
     pub sessions: Option<usize>,
     /// The bounds that differ from a new group's, by name.
     pub bounds: BTreeMap<String, u64>,
+    /// These are the cluster's options that the operator has set, without the mail password.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub options: crate::options::SavedOptions,
     /// It lacks nothing, and every forum in it is verified.
     pub verified: bool,
     /// The id of the group of hubs.

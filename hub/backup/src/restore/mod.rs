@@ -116,6 +116,10 @@ impl Restore<'_> {
         let images = if has_files { Some(files.other_images(admin, &first).await?) } else { None };
         files.published(admin).await?;
         refused.extend(bounds::set(admin, after).await?);
+        // A drill sends no mail, so it must not fail for lack of the password.
+        if !self.drill {
+            refused.extend(crate::options::restore(admin, &backup.options).await?);
+        }
         sender.send_details(&backup.details).await?;
         let (mut imported, sessions) = sender.end().await?;
 

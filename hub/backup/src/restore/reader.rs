@@ -70,6 +70,8 @@ pub struct BackupReader {
     pub made_at_ms: u64,
     /// The bounds that differ from a new group's.
     pub bounds: BTreeMap<String, u64>,
+    /// These are the cluster's options that the operator had set.
+    pub options: crate::options::SavedOptions,
     /// What it lacks, or has and no hub can take.
     pub lacks: Vec<String>,
     /// Its `message.key` is missing or damaged.
@@ -114,6 +116,7 @@ impl BackupReader {
             group,
             made_at_ms,
             bounds,
+            options: contents.options,
             lacks,
             has_lost_key: contents.has_lost_key,
             details,

@@ -8,7 +8,7 @@ import { isolated } from '../words.js';
 
 /** @typedef {Record<'smtp-url' | 'mail-from' | 'public-url', string | null>} MailSettings */
 
-/** The hub shows a password as three stars. */
+/** The hub shows a password as three stars, and one that a restore has lost as three question marks. */
 const SMTP_URL = /^(?<scheme>smtps?):\/\/(?:(?<user>[^:]*)(?<password>:.*)?@)?(?<host>.*?)(?::(?<port>\d+))?\/?$/i;
 
 /** This is the server that is in force, as `typedUrl` writes it without a password. */
@@ -29,10 +29,12 @@ function typedUrl(password) {
 
 /** @param {MailSettings} settings */
 function showSettings(settings) {
-  const isOn = Boolean(settings['smtp-url']);
+  const isPasswordLost = Boolean(settings['smtp-url']?.includes(':???@'));
+  const isOn = Boolean(settings['smtp-url']) && !isPasswordLost;
   byId('mail-form').hidden = !isOn;
-  byId('smtp-off').hidden = !isOn;
+  byId('smtp-off').hidden = !settings['smtp-url'];
   setText('smtp-state', isOn ? 'All hubs send mail with these settings.' : 'This server sends no mail. Enter the settings from your mail provider.');
+  if (isPasswordLost) setText('smtp-state', 'This server sends no mail, because backups do not have the mail password. Enter it again.');
   if (isEdited) return;
 
   const { scheme = 'smtp', user = '', password, host = '', port = '' } = settings['smtp-url']?.match(SMTP_URL)?.groups ?? {};
@@ -41,7 +43,7 @@ function showSettings(settings) {
   field('port').value = port;
   field('user').value = new URLSearchParams(`user=${user.replace(/[+&]/g, encodeURIComponent)}`).get('user') ?? '';
   field('password').value = '';
-  field('password').placeholder = password ? 'Unchanged' : '';
+  field('password').placeholder = password && isOn ? 'Unchanged' : '';
   field('from').value = settings['mail-from'] ?? '';
   field('public').value = settings['public-url'] ?? publicUrl();
   storedUrl = isOn ? typedUrl('') : '';
