@@ -192,7 +192,9 @@ async fn standalone_grows_into_a_group_that_needs_no_volunteer() -> Result<()> {
 
     // This volunteer was only ever given the address of the first hub.
     volunteers[0].start("")?;
-    third.until("the volunteer is back", "status", |status| status["connected_peers"] == 3).await;
+    let is_back = |peer: &Value| peer["name"] == "ann" && peer["connected_to_hub"].is_u64();
+    let lists_it = |said: &Value| said["peers"].as_array().is_some_and(|all| all.iter().any(is_back));
+    third.until("the volunteer is back", "peers", lists_it).await;
     Ok(())
 }
 
