@@ -236,6 +236,11 @@ async fn a_returning_peer_keeps_a_changed_forum_until_its_volunteer_is_back() ->
     keeper.start("")?;
     reports(&hub, 5, "it lacks f178").await;
     assert!(!keeper.data_dir().join("forgotten").exists());
+    // Without a much later write, a recovery would take the earlier copy by itself.
+    let before_ms = Some(now_ms());
+    hub.done("bounds set records=100").await?;
+    hub.until("it is archived", "archive status", |said| said["copies"][0]["at_ms"].as_u64() >= before_ms)
+        .await;
     let copy = tempfile::tempdir()?;
     keeper.kill().await?;
     copy_folder(&keeper.data_dir(), copy.path())?;
@@ -251,7 +256,7 @@ async fn a_returning_peer_keeps_a_changed_forum_until_its_volunteer_is_back() ->
     volunteer.kill().await?;
     copy_folder(copy.path(), &keeper.data_dir())?;
     let said = key.recover(&hub, &format!("--peer {}", keeper.data_dir().display())).await?;
-    lose(&mut hub, scrap.path()).await?;
+    fs::remove_dir_all(hub.data_dir())?;
     recover_earlier_copy(&mut hub, &key, &keeper, &said).await
 }
 
