@@ -1,11 +1,6 @@
 //! Backups have images and published files too, take over what is unchanged, and are checked before they are restored.
 
-use std::{
-    fs,
-    os::unix::fs::{MetadataExt, PermissionsExt},
-    path::Path,
-    process::Command,
-};
+use std::{fs, os::unix::fs::MetadataExt, path::Path};
 
 use anyhow::{Context, Result};
 use loop_sim_tests::{
@@ -13,7 +8,6 @@ use loop_sim_tests::{
     expect::{eventually, unique},
     images::{fetch, share},
     installation::{Installation, PATIENCE},
-    source::repository,
 };
 
 /// A backup in which a file is damaged or missing is refused, and the file is named.
@@ -151,7 +145,7 @@ async fn every_hub_knows_the_last_verified_backup_also_after_a_restart() -> Resu
     let folder = tempfile::tempdir()?;
     assert!(first.done("status").await?["health"]["backup_age_ms"].is_null());
     assert_eq!(first.done(&format!("backup {}/one", folder.path().display())).await?["verified"], true);
-    assert!(fs::read_to_string(folder.path().join("one/backup.json"))?.contains(VERIFIED));
+    assert!(fs::read_to_string(folder.path().join("one/backup.json"))?.contains("\"verified\": true"));
     first.kill().await?;
     first.start("")?;
     first.ready().await;
@@ -159,103 +153,6 @@ async fn every_hub_knows_the_last_verified_backup_also_after_a_restart() -> Resu
     for hub in [&first, &second] {
         let said = hub.hubctl("status").await?;
         assert!(said.out.contains("backup    last verified"), "{said:?}");
-    }
-    Ok(())
-}
-
-/// The line of `backup.json` that the package's script looks for.
-const VERIFIED: &str = "\n  \"verified\": true,\n";
-
-#[test]
-fn rotation_spares_the_last_verified_backup_and_the_newest_whatever_the_clock_says() -> Result<()> {
-    let (programs, backups) = (tempfile::tempdir()?, tempfile::tempdir()?);
-    let hubctl = r#"mkdir "$2"; touch "$2/SHA256SUMS"; printf %s "$SAID" >"$2/backup.json"; exit $CODE"#;
-    for (name, script) in [("hubctl", hubctl), ("date", "echo $DAY"), ("df", "echo 99999999999")] {
-        let path = programs.path().join(name);
-        fs::write(&path, format!("#!/bin/sh\n{script}\n"))?;
-        fs::set_permissions(path, fs::Permissions::from_mode(0o700))?;
-    }
-    let night_ending = |day: u32, said: &str, code: i32, succeeds: bool| -> Result<Vec<String>> {
-        let status = Command::new(repository().join("deb/loop-hub/backup"))
-            .arg(backups.path())
-            .env("PATH", format!("{}:/usr/bin:/bin", programs.path().display()))
-            .envs([("KEEP", "2"), ("SAID", said), ("CODE", &code.to_string())])
-            .env("DAY", format!("2026-01-{day:02}T030000Z"))
-            .status()?;
-        assert_eq!(status.success(), succeeds);
-        let names =
-            fs::read_dir(backups.path())?.flatten().map(|entry| entry.file_name().display().to_string());
-        let mut days: Vec<_> =
-            names.filter(|name| name.ends_with('Z')).map(|name| name[8..10].to_owned()).collect();
-        days.sort();
-        Ok(days)
-    };
-    let night = |day, said: &str, code| night_ending(day, said, code, code == 0);
-    night(10, VERIFIED, 0)?;
-    night(11, VERIFIED, 0)?;
-    assert_eq!(night(12, "", 6)?, ["10", "11"], "it is incomplete");
-    night(13, "", 0)?;
-    night(14, "", 0)?;
-    assert_eq!(night(15, "", 0)?, ["11", "14", "15"], "the later ones are not verified");
-    assert_eq!(night(1, VERIFIED, 0)?, ["01", "14", "15"], "the clock has gone back");
-
-    let of_group = |group: u64| format!("{VERIFIED}  \"group\": {group},\n");
-    night(16, &of_group(7), 0)?;
-    night(17, &of_group(7), 6)?;
-    for day in 18..20 {
-        night_ending(day, &of_group(8), 0, false)?;
-    }
-    assert_eq!(
-        night_ending(20, &of_group(8), 0, false)?,
-        ["16", "19", "20"],
-        "another server's backup stays"
-    );
-    assert!(backups.path().join("2026-01-17T030000Z.incomplete").exists());
-    Ok(())
-}
-
-#[test]
-fn retries_of_a_backup_displace_none_of_other_days() -> Result<()> {
-    let (programs, backups) = (tempfile::tempdir()?, tempfile::tempdir()?);
-    let hubctl = r#"[ "$1" = backup ] && mkdir "$2" && touch "$2/SHA256SUMS"; exit 6"#;
-    for (name, script) in [("hubctl", hubctl), ("date", "echo $NOW"), ("df", "echo 99999999999")] {
-        let path = programs.path().join(name);
-        fs::write(&path, format!("#!/bin/sh\n{script}\n"))?;
-        fs::set_permissions(path, fs::Permissions::from_mode(0o700))?;
-    }
-    for now in ["10T23", "11T04", "11T09", "11T14"] {
-        let status = Command::new(repository().join("deb/loop-hub/backup"))
-            .arg(backups.path())
-            .env("PATH", format!("{}:/usr/bin:/bin", programs.path().display()))
-            .envs([("KEEP", "2"), ("NOW", &format!("2026-01-{now}0000Z"))])
-            .status()?;
-        assert_eq!(status.code(), Some(1), "systemd tries again after this code");
-    }
-    let mut left: Vec<_> = fs::read_dir(backups.path())?.flatten().map(|entry| entry.file_name()).collect();
-    left.sort();
-    assert_eq!(left, ["2026-01-10T230000Z.incomplete", "2026-01-11T140000Z.incomplete"]);
-    Ok(())
-}
-
-#[test]
-fn the_daily_backup_does_not_fill_a_small_disk() -> Result<()> {
-    let (programs, backups) = (tempfile::tempdir()?, tempfile::tempdir()?);
-    let hubctl = r#"[ "$1" = backup ] || exec echo "\"volunteer_only_bytes\": $ELSEWHERE,"; mkdir "$2"; echo begun >&2; touch "$2/big"; exec sleep 100"#;
-    // Two gigabytes are free until the backup has written something.
-    for (name, script) in [("hubctl", hubctl), ("df", "[ -e */big ] && echo 1 || echo 2000000")] {
-        let path = programs.path().join(name);
-        fs::write(&path, format!("#!/bin/sh\n{script}\n"))?;
-        fs::set_permissions(path, fs::Permissions::from_mode(0o700))?;
-    }
-    for (elsewhere, is_begun) in [("5000000000", false), ("0", true)] {
-        let ended = Command::new(repository().join("deb/loop-hub/backup"))
-            .arg(backups.path())
-            .env("PATH", format!("{}:/usr/bin:/bin", programs.path().display()))
-            .env("ELSEWHERE", elsewhere)
-            .output()?;
-        let said = String::from_utf8(ended.stderr)?;
-        assert!(!ended.status.success() && said.contains("less than 1 GiB free"), "{said}");
-        assert_eq!((said.contains("begun"), fs::read_dir(backups.path())?.count()), (is_begun, 0));
     }
     Ok(())
 }

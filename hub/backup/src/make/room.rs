@@ -56,3 +56,17 @@ pub async fn back_up_within(
         Either::Right(_) => Ok(None),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_running_backup_stops_when_the_disk_is_short() {
+        let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let admin = Admin::new(&[silent.local_addr().unwrap().to_string()], ANSWER_WITHIN).unwrap();
+        let folder = tempfile::tempdir().unwrap();
+        let made = back_up_within(&admin, &folder.path().join("new"), 0, u64::MAX).await;
+        assert!(made.unwrap().is_none());
+    }
+}

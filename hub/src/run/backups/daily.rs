@@ -166,7 +166,8 @@ impl DailyWork {
 /// Returns whether a server that has no backup yet has something to lose, and is no mere trial.
 fn wants_first_backup(state: &HubState, now_ms: u64) -> bool {
     let founded_ms = state.peers().map(|peer| peer.registered_at.0).min();
-    let has_data = state.forums().next().is_some() || !state.accounts().is_empty();
+    let has_data =
+        state.forums().next().is_some() || !state.accounts().is_empty() || state.sites().all().len() > 0;
     has_data
         && !state.sites().backups().is_drill
         && founded_ms.is_some_and(|at_ms| now_ms.abs_diff(at_ms) >= millis(FIRST_AFTER))
