@@ -127,7 +127,7 @@ pub fn no_two_files_use_one_another_in_a_circle() {
 }
 
 pub fn the_chats_folders_import_in_one_direction() {
-    const LOWEST_FIRST: &str = "config inbox_items describe access screening windows watchers calls applied uploads erasure outbox push \
+    const LOWEST_FIRST: &str = "config links settings inbox_items describe access screening windows watchers calls applied uploads erasure outbox push \
         webhooks sites events accounts mail lib";
     let root = repository().join("hub/chat/src");
     let floor = |file: &Path| {

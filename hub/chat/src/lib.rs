@@ -11,6 +11,7 @@ mod describe;
 mod erasure;
 mod events;
 mod inbox_items;
+mod links;
 pub mod mail;
 mod outbox;
 mod push;

@@ -6,8 +6,8 @@ use ipnetwork::IpNetwork;
 use loop_proto::ids::PeerId;
 
 use crate::{
-    accounts::links::Links,
     config::{AssistedForums, MailConfig},
+    links::Links,
 };
 
 /// The values that are in force.

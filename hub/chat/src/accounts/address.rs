@@ -13,15 +13,11 @@ use loop_raft_store::machine::{
 };
 use tokio::time::Instant;
 
-use super::{
-    links::{Links, Shown},
-    refused::Refused,
-    service::Accounts,
-    tries::Target,
-};
+use super::{refused::Refused, service::Accounts, tries::Target};
 use crate::{
     calls::not_changed,
     erasure::{inventory::Removal, sweep},
+    links::{Links, Shown},
 };
 
 /// How long a new address waits for its confirmation.

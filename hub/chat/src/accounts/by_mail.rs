@@ -14,12 +14,8 @@ use loop_proto::{
 use loop_raft_store::machine::Account;
 use tokio::time::Instant;
 
-use super::{
-    links::{Allows, Links, Shown},
-    refused::Refused,
-    service::Accounts,
-    tries::Target,
-};
+use super::{refused::Refused, service::Accounts, tries::Target};
+use crate::links::{Allows, Links, Shown};
 
 impl Accounts {
     /// Whether mail is sent.

@@ -14,14 +14,11 @@ use loop_raft_store::machine::{
 };
 use tokio::time::Instant;
 
-use super::{
-    links::{Allows, Links, Shown},
-    service::Accounts,
-    tries::Target,
-};
+use super::{service::Accounts, tries::Target};
 use crate::{
     access::{Way, can_resume, read_pass},
     calls::{not_agreed, not_changed},
+    links::{Allows, Links, Shown},
     outbox,
     sites::succession::{self, Guest, Heir},
 };

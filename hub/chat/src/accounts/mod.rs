@@ -9,7 +9,6 @@ mod claims;
 mod contacts;
 mod identity;
 mod invited;
-pub(crate) mod links;
 mod passwords;
 mod refused;
 mod service;
@@ -17,5 +16,5 @@ mod tries;
 mod visit;
 mod writers;
 
-pub use links::{Allows, Links};
+pub use crate::links::{Allows, Links};
 pub use service::Accounts;

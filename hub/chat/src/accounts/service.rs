@@ -21,14 +21,14 @@ use loop_raft_store::{
 use tokio::time::Instant;
 
 use super::{
-    links::Links,
     passwords::Passwords,
     refused::Refused,
     tries::{Target, Tries},
     visit::Visit,
 };
 use crate::{
-    access::weak_sessions, calls::not_agreed, settings::ChatSettings, sites::succession, windows::Windows,
+    access::weak_sessions, calls::not_agreed, links::Links, settings::ChatSettings, sites::succession,
+    windows::Windows,
 };
 
 /// How often a log-in is tried anew whose account has changed in this moment.

@@ -95,7 +95,7 @@ impl Links {
         self.signs.store(level >= level::FAITHFUL_RESTORES, Ordering::Relaxed);
     }
 
-    pub(super) fn public_keys(&self) -> impl Iterator<Item = &[u8]> {
+    pub(crate) fn public_keys(&self) -> impl Iterator<Item = &[u8]> {
         self.keys.iter().map(|(_, pair)| pair.public_key().as_ref())
     }
 
@@ -131,7 +131,7 @@ impl Links {
     }
 
     /// The same, also for the links of a group whose backup was restored here.
-    pub(super) fn is_valid(&self, state: &HubState, shown: &Shown, password: &str, now: HubTime) -> bool {
+    pub(crate) fn is_valid(&self, state: &HubState, shown: &Shown, password: &str, now: HubTime) -> bool {
         let entries = state.sites().of_kind(Scope::GROUP, Kind::Restoration);
         let restored =
             entries.filter_map(|entry| if let Value::LinkKey(key) = &entry.value { Some(key) } else { None });
