@@ -58,8 +58,8 @@ const GRANTS: Fate = LeftOut(Omission {
     why: "A backup cannot tell whether the password has changed since, so readers enter it again.",
 });
 const CONFIGURATION: Fate = LeftOut(Omission {
-    what: "The cluster's configuration, such as mail settings from the dashboard",
-    why: "It has the mail password, and names the old server's address and peers. Options of `loop-hub` apply as usual.",
+    what: "The mail password, the option `plugin-peers`, and the options with which the hubs were started",
+    why: "Backups have no mail password, and peers get new ids. The other options from the dashboard or `hubctl config` come back.",
 });
 const DEVICE_INVITATIONS: Fate =
     LeftOut(Omission { what: "Unused invitations of devices", why: "Somebody may have used them since." });
