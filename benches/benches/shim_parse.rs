@@ -5,7 +5,7 @@ use std::hint::black_box;
 use bytes::Bytes;
 use criterion::{Criterion, criterion_group, criterion_main};
 use loop_hub_edge::{
-    Environment,
+    Environment, Offers,
     shim::{self, Rules},
 };
 use loop_proto::v1::Endpoint;
@@ -35,7 +35,11 @@ impl Environment for Fixed {
 }
 
 fn parse(c: &mut Criterion) {
-    let rules = Rules { url_bytes_max: 16 * 1024, trusted_proxies: Default::default(), pays: false };
+    let rules = Rules {
+        url_bytes_max: 16 * 1024,
+        trusted_proxies: Default::default(),
+        offers: Offers::default().into(),
+    };
     for (name, url, endpoint) in [("read", READ, Endpoint::SearchChat), ("commit", COMMIT, Endpoint::Index)] {
         let request = http::Request::builder()
             .uri(url)
