@@ -357,7 +357,8 @@ impl Parts {
     }
 
     fn enrolment(&self) -> Enrolment {
-        let (hub_addr, shared_options) = (self.config.own_node().hub_addr, self.live.shared_options.clone());
+        let hub_addr = self.config.own_node().hub_addr;
+        let shared_options = self.live.shared_options.clone();
         Enrolment { log: self.log.clone(), hub_addr, shared_options }
     }
 

@@ -30,7 +30,8 @@ async fn sees(person: &Person, forum: &str, text: &str) -> Result<bool> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_erasures_and_revocations_of_a_newer_backup_apply() -> Result<()> {
-    let (old, folder) = (Installation::standalone().await?, tempfile::tempdir()?);
+    let old = Installation::standalone().await?;
+    let folder = tempfile::tempdir()?;
     let owner = Person::with_account(&old.url, "Olga", 1).await?;
     let erased = Person::with_account(&old.url, "Zebulon", 2).await?;
     let reset = Person::with_account(&old.url, "Rita", 3).await?;

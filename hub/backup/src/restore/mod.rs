@@ -81,7 +81,8 @@ impl Restore<'_> {
             let list = v1::DevicesRequest { action: v1::DeviceAction::List.into(), ..Default::default() };
             admin.devices(list).await?;
         }
-        let (index, is_own) = (read_index(dir)?, backup.group == Some(own));
+        let index = read_index(dir)?;
+        let is_own = backup.group == Some(own);
         let has_files = index.is_some();
         let index = without_blocked(index.unwrap_or_default(), &newer);
         let mut sender = Sender::new(admin, &backup, self.drill)?;
