@@ -60,7 +60,7 @@ async fn what_is_deleted_on_a_volunteer_does_not_count_until_it_is_back() -> Res
     fs::remove_file(ann.data_dir().join("loop.sqlite3"))?;
     await_forum(&ann).await;
     await_files(&hub, [2, 2]).await;
-    assert!(ann.log().contains("loop.sqlite3 is missing"));
+    assert!(ann.log().contains("loop.sqlite3 or its log is missing"));
     for file in fs::read_dir(ben.data_dir().join("content"))? {
         let file = file?;
         assert_eq!(fs::read(ann.data_dir().join("content").join(file.file_name()))?, fs::read(file.path())?);
