@@ -214,7 +214,8 @@ async fn neither_an_older_backup_nor_a_new_upload_brings_it_back() -> Result<()>
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restore_gives_no_peer_the_image_of_an_expired_message() -> Result<()> {
-    let (hub, folder) = (Installation::standalone().await?, tempfile::tempdir()?);
+    let hub = Installation::standalone().await?;
+    let folder = tempfile::tempdir()?;
     let owner = Person::with_account(&hub.url, "Ann", 1).await?;
     let forum = format!("{}/chat", owner.create_site(json!({})).await?);
     owner.write(&forum, "hello").await?;

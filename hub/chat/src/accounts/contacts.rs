@@ -105,7 +105,9 @@ impl Accounts {
 
     /// Where somebody goes on who has confirmed their address for a site by this link: to their newest conversation.
     pub fn link_back(&self, token: &str) -> Option<String> {
-        let (shown, links, now) = (Shown::read(token)?, self.links()?, self.log.now());
+        let shown = Shown::read(token)?;
+        let links = self.links()?;
+        let now = self.log.now();
         let (Allows::ConfirmContact(user), site) = (shown.allows, Scope(shown.account.0)) else {
             return None;
         };

@@ -372,7 +372,8 @@ impl Accounts {
         };
         let limit = held.subscribers_limit.unwrap_or_default();
         let assisted = self.log.read(|state| {
-            let (forums, wish) = (self.settings.assisted_forums, options.assisted);
+            let forums = self.settings.assisted_forums;
+            let wish = options.assisted;
             wish.filter(|wish| forums.are_chosen(state) && *wish != forums.has(state, Some(forum)))
         });
         let change = v1::ChangeForum {

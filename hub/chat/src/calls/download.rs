@@ -113,7 +113,8 @@ impl Calls {
         deadline: Instant,
     ) -> Result<Beginning, CallError> {
         self.reads_in(asked, forum);
-        let (asked, delay_s) = (&*asked, self.settings.feed_delay.as_secs());
+        let asked = &*asked;
+        let delay_s = self.settings.feed_delay.as_secs();
         let (session_id, from) = (&call.request.session_id, call.from);
         let refusal = |session: Session<'_>, view: &HubView<'_>| {
             Ok::<_, Missing>(download::refusal(session, view.forum()))

@@ -282,7 +282,9 @@ fn note_failure(cx: &ArchiveContext, peer: PeerId, condition: Option<ArchiveCond
 }
 
 async fn keep_writing(shared: Arc<Shared>, peer: PeerId) {
-    let (cx, mut pause, mut blocked_at) = (&shared.cx, Duration::ZERO, None::<Instant>);
+    let cx = &shared.cx;
+    let mut pause = Duration::ZERO;
+    let mut blocked_at: Option<Instant> = None;
     let known = || {
         cx.health.archive.copies.lock().get(&peer).map(|progress| progress.copy.clone()).unwrap_or_default()
     };
