@@ -8,6 +8,7 @@ use loop_net::{
     doctor::{Line, Report},
     paths::{self, Need},
 };
+use loop_proto::v1;
 use loop_raft_store::log_store::REPLACE;
 
 use crate::{config::HubConfig, environment::Environment};
@@ -42,7 +43,7 @@ pub async fn examine(config: &HubConfig, env: &Environment, file: Option<&Path>)
         certificate: config.https.files.clone(),
         certificate_names: config.https.names.clone(),
         has_acme: config.https.acme.is_some(),
-        mail_server: config.scripts.mail.as_ref().map(|mail| (mail.server.host.clone(), mail.server.port)),
+        mail_server: mail_server(config, env).await,
         projection: config.projection.clone(),
     };
     let mut is_other_hub = false;
@@ -74,6 +75,20 @@ pub async fn examine(config: &HubConfig, env: &Environment, file: Option<&Path>)
         report.add(None, line);
     }
     report
+}
+
+/// Returns the mail server that the running hub uses, or else the one that its options name.
+async fn mail_server(config: &HubConfig, env: &Environment) -> Option<(String, u16)> {
+    let shown = doctor::cluster_options(&config.consensus(), config.ops_listen, &env.io).await;
+    let as_stored = |option: v1::OptionInForce| v1::ClusterOption {
+        name: option.name,
+        value: option.value,
+        ..Default::default()
+    };
+    let in_force = config.with_cluster_options(&Vec::from_iter(shown.into_iter().map(as_stored)));
+    let of_cluster = in_force.ok().and_then(|in_force| in_force.scripts.mail);
+    let mail = of_cluster.as_ref().or(config.scripts.mail.as_ref())?;
+    Some((mail.server.host.clone(), mail.server.port))
 }
 
 #[cfg(test)]

@@ -236,6 +236,13 @@ fn try_main() -> anyhow::Result<ExitCode> {
         tokio::spawn(stop_for_restart(restart.clone(), shutdown.clone()));
         let signals = StopSignals::listen().context("cannot listen to signals")?;
         tokio::spawn(stop_on_signal(signals, stop.clone()));
+        if started_file.is_none() && !config.is_public() {
+            let on_public = config.on_public.clone();
+            tokio::spawn(async move {
+                on_public.notified().await;
+                started_file::note_by_default(&given);
+            });
+        }
         let listening = env.listening();
         tokio::spawn(async move {
             listening.notified().await;

@@ -451,7 +451,6 @@ impl Parts {
             static_dir: self.config.static_dir.clone(),
             offers: self.live.offers.clone(),
             drain_timeout: DRAIN_WITHIN,
-            hsts: self.config.https.hsts,
             ..usual
         };
         let mounts = mounts::mounts(

@@ -53,6 +53,17 @@ pub async fn restore(admin: &Admin, saved: &SavedOptions) -> Result<Vec<String>,
             );
             continue;
         }
+        // The default of this option is the new server's `--domain`. The saved one may name a host that is gone.
+        if name == MAIL[2]
+            && let Some(domain) = here.iter().find(|one| one.name == *name).and_then(|one| one.value.as_ref())
+        {
+            if value.as_ref().is_some_and(|saved| saved != domain) {
+                left_out.push(format!(
+                    "the option public-url, because links lead to this server's --domain, {domain}"
+                ));
+            }
+            continue;
+        }
         let value = value.as_ref().map(|value| value.replace(HIDDEN_PASSWORD, LOST_PASSWORD));
         if value.as_ref().is_some_and(|value| value.contains(LOST_PASSWORD)) {
             left_out

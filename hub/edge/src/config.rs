@@ -52,8 +52,6 @@ pub struct HttpConfig {
     pub search_within: Duration,
     /// By whom `X-Forwarded-*` and `Forwarded` are believed.
     pub trusted_proxies: TrustedProxies,
-    /// For how long a browser that has come by HTTPS asks the same host for nothing else; unset: it is told nothing.
-    pub hsts: Option<Duration>,
     /// The operator's own files, served before published ones.
     pub static_dir: Option<PathBuf>,
     /// Longest file served from `static_dir`, bytes.
@@ -80,6 +78,8 @@ pub struct Offers {
     pub mails: bool,
     /// Whether other machines are meant to reach this port. No client counts as local then.
     pub is_public: bool,
+    /// For how long a browser that has come by HTTPS asks the same host for nothing else; unset: it is told nothing.
+    pub hsts: Option<Duration>,
 }
 
 impl Default for HttpConfig {
@@ -106,7 +106,6 @@ impl Default for HttpConfig {
             download_within: Duration::from_secs(20),
             search_within: Duration::from_secs(8),
             trusted_proxies: TrustedProxies::default(),
-            hsts: None,
             static_dir: None,
             static_file_bytes_max: 8 * 1024 * 1024,
             static_cache_bytes_max: 64 * 1024 * 1024,

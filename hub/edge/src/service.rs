@@ -167,7 +167,7 @@ impl Edge {
         let (status, mut answer) = (answer.status().as_u16(), watching::outlasting(&parts, answer));
         let by_https = base_url::is_https(&parts, &self.config.trusted_proxies);
         answer::guard_cookies(&mut answer, by_https);
-        if let Some(hsts) = self.config.hsts.filter(|_| by_https && base_url::is_of_one_host(&parts)) {
+        if let Some(hsts) = self.config.offers.hsts.filter(|_| by_https && base_url::is_of_one_host(&parts)) {
             answer::insist_on_https(&mut answer, hsts);
         }
         if let Some(body) = unread.filter(|body| !body.is_end_stream() && !waits_for_continue(&parts.headers))

@@ -9,6 +9,8 @@ use crate::{
 pub const SMTP_URL: &str = "smtp-url";
 /// The option that names the sender of mails.
 pub const MAIL_FROM: &str = "mail-from";
+/// The option that says where links lead.
+pub const PUBLIC_URL: &str = "public-url";
 
 macro_rules! cluster_options {
     ($([$($name:literal $field:ident),+])+) => {

@@ -35,6 +35,7 @@ impl HubConfig {
             placement: PlacementConfig::read(&all)?,
             ..self.clone()
         };
+        config.https.follow_public_url(all.public_url.as_deref());
         config.realtime.is_on = all.realtime != Some(false);
         if let Some(own) = &mut config.assist {
             own.forums = assist::forums(all.assist);
@@ -46,5 +47,39 @@ impl HubConfig {
     pub(crate) fn lacks_assist(&self) -> bool {
         self.assist.is_none()
             && self.shared().is_some_and(|all| assist::forums(all.assist) != AssistedForums::None)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::Options;
+
+    fn hub(own_url: Option<&str>, url_of_cluster: &str) -> HubConfig {
+        let options = Options {
+            node_id: Some(2),
+            join_token: Some("volunteers".into()),
+            public_url: own_url.map(Into::into),
+            ..Options::default()
+        };
+        let stored = v1::ClusterOption {
+            name: "public-url".into(),
+            value: Some(url_of_cluster.into()),
+            ..Default::default()
+        };
+        HubConfig::try_from(options).unwrap().with_cluster_options(&[stored]).unwrap()
+    }
+
+    #[test]
+    fn a_hub_is_public_if_its_own_address_or_that_of_the_cluster_is() {
+        assert!(hub(None, "https://chat.example").is_public());
+        assert!(hub(Some("https://chat.example"), "http://localhost:8080").is_public());
+        assert!(!hub(None, "http://localhost:8080").is_public());
+    }
+
+    #[test]
+    fn hsts_follows_the_address_of_the_cluster() {
+        assert!(hub(None, "https://chat.example").https.hsts.is_some());
+        assert!(hub(Some("https://chat.example"), "http://chat.example").https.hsts.is_none());
     }
 }

@@ -39,6 +39,8 @@ pub struct HttpsConfig {
     pub acme: Option<AcmeConfig>,
     /// For how long those that came by HTTPS ask the same host for nothing else; `None`: they are told nothing.
     pub hsts: Option<Duration>,
+    /// Whether that depends on `public-url`, which the cluster can change.
+    hsts_follows_url: bool,
 }
 
 impl HttpsConfig {
@@ -54,18 +56,36 @@ impl HttpsConfig {
             }
             None => files(options)?,
         };
-        let hsts = match options.hsts_days {
-            Some(days) if days > HSTS_DAYS_MAX => {
-                return invalid(format!("--hsts-days is at most {HSTS_DAYS_MAX}"));
-            }
-            Some(days) => Some(DAY * days),
-            None => {
-                let is_known =
-                    acme.is_some() || files.as_ref().is_some_and(|files| files.is_self_made() == Ok(false));
-                locks_nobody_out(options, is_known).then_some(HSTS_USUALLY)
-            }
+        if options.hsts_days.is_some_and(|days| days > HSTS_DAYS_MAX) {
+            return invalid(format!("--hsts-days is at most {HSTS_DAYS_MAX}"));
+        }
+        // Browsers that insist on HTTPS do so on all ports of the host, and let nobody past a certificate that they do not know.
+        // So they are not told by default where something else may have the usual port, where the owner has made the certificate,
+        // or where operators come to this host by the certificate of the group.
+        let has_default =
+            options.hsts_days.is_none() && options.ops_listen.is_none_or(|addr| addr.ip().is_loopback());
+        let is_known =
+            acme.is_some() || files.as_ref().is_some_and(|files| files.is_self_made() == Ok(false));
+        let owns_usual_port = is_known && options.http_listen.is_some_and(|addr| addr.port() == USUAL_PORT);
+        let chosen = options.hsts_days.map(|days| DAY * days);
+        let mut config = Self {
+            files,
+            names: names(options, at),
+            acme,
+            hsts: chosen.or((has_default && owns_usual_port).then_some(HSTS_USUALLY)),
+            hsts_follows_url: has_default && !owns_usual_port,
         };
-        Ok(Self { files, names: names(options, at), acme, hsts })
+        config.follow_public_url(options.public_url.as_deref());
+        Ok(config)
+    }
+
+    /// Lets browsers insist on HTTPS if the public address shows that this locks nobody out.
+    pub(super) fn follow_public_url(&mut self, url: Option<&str>) {
+        if self.hsts_follows_url {
+            let host = url.and_then(|url| url.strip_prefix("https://"));
+            let is_whole_host = host.is_some_and(|host| !host.trim_end_matches('/').contains([':', '/']));
+            self.hsts = is_whole_host.then_some(HSTS_USUALLY);
+        }
     }
 
     /// The options that lead to it, and `others`.
@@ -144,16 +164,6 @@ fn files(options: &Options) -> Result<Option<CertificateFiles>, ConfigError> {
         Ok(()) => Ok(Some(files)),
         Err(why) => invalid(format!("--tls-cert and --tls-key cannot be used: {why}")),
     }
-}
-
-/// Whether nobody is locked out if browsers insist on HTTPS. They then do so on all ports of the host, and let nobody past a certificate
-/// that they do not know. So not where something else may have the usual port, nor with a certificate that its owner has made, nor where
-/// operators come to this host by that of the group.
-fn locks_nobody_out(options: &Options, is_known: bool) -> bool {
-    let is_usual = options.http_listen.is_some_and(|addr| addr.port() == USUAL_PORT);
-    let public = options.public_url.as_deref().and_then(|url| url.strip_prefix("https://"));
-    let is_public = public.is_some_and(|host| !host.trim_end_matches('/').contains([':', '/']));
-    options.ops_listen.is_none_or(|addr| addr.ip().is_loopback()) && (is_known && is_usual || is_public)
 }
 
 #[cfg(test)]

@@ -17,24 +17,21 @@ const PUBLIC_URL_BYTES_MAX: usize = 256;
 
 /// What the options say; none: no mail is sent.
 pub(super) fn read(options: &Options) -> Result<Option<MailConfig>, ConfigError> {
-    let Some(url) = &options.smtp_url else {
-        if options.mail_from.is_some() {
-            return invalid("--mail-from is for mail, which needs a server: give --smtp-url too");
-        }
+    if options.smtp_url.is_none() && options.mail_from.is_none() {
         return Ok(None);
+    }
+    let (Some(url), Some(typed), Some(public_url)) =
+        (&options.smtp_url, &options.mail_from, &options.public_url)
+    else {
+        return invalid(what_is_missing(options));
     };
     let server = server(url, options.insecure_plaintext.unwrap_or(false))?;
-    let Some(typed) = &options.mail_from else {
-        return invalid(
-            "--smtp-url needs --mail-from with the sender's address: \"My site <chat@example.org>\"",
-        );
-    };
     let Some(from) = mailbox(typed) else {
         return invalid(format!(
             "--mail-from {typed:?} is no address such as \"My site <chat@example.org>\""
         ));
     };
-    let public_url = options.public_url.as_deref().unwrap_or_default().trim_end_matches('/');
+    let public_url = public_url.trim_end_matches('/');
     if !is_origin(public_url) {
         return invalid(
             "--smtp-url needs --public-url, where links in mails lead: this server as browsers know it, such as \
@@ -47,6 +44,17 @@ pub(super) fn read(options: &Options) -> Result<Option<MailConfig>, ConfigError>
         );
     }
     Ok(Some(MailConfig { server, url_masked: masked(url), from, public_url: public_url.to_owned() }))
+}
+
+/// Names all options that mail still needs, because they can only be set together.
+fn what_is_missing(options: &Options) -> String {
+    let needed = [
+        (&options.smtp_url, "--smtp-url with the mail server (smtp://user:password@host:587)"),
+        (&options.mail_from, "--mail-from with the sender's address (\"My site <chat@example.org>\")"),
+        (&options.public_url, "--public-url with the address for links (https://chat.example.org)"),
+    ];
+    let missing = needed.into_iter().filter(|(value, _)| value.is_none()).map(|(_, what)| what);
+    format!("mail also needs {}", Vec::from_iter(missing).join(" and "))
 }
 
 /// The standard wants quotes around a name with a comma, which nobody types.
@@ -180,6 +188,13 @@ mod tests {
                 "{error}"
             );
         }
+    }
+
+    #[test]
+    fn one_error_names_all_missing_options() {
+        let error =
+            refused(Options { mail_from: None, public_url: None, ..options("smtp://mail.example.org") });
+        assert!(error.contains("--mail-from") && error.contains("--public-url"), "{error}");
     }
 
     #[test]

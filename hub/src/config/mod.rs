@@ -26,7 +26,7 @@ mod tls;
 mod urls;
 mod wings;
 
-use std::{collections::BTreeMap, net::SocketAddr, path::PathBuf, time::Duration};
+use std::{collections::BTreeMap, net::SocketAddr, path::PathBuf, sync::Arc, time::Duration};
 
 use loop_hub_consensus::config::{ELECTION, is_authority};
 use loop_hub_fleet::config::TAKEOVER;
@@ -58,6 +58,7 @@ pub(crate) use start_options::{OPERATOR, lacks_password, shown_value};
 
 use self::{error::invalid, memory::MIB};
 use loop_net::{proxies::TrustedProxies, secret::Secret, traces::TracesConfig};
+use tokio::sync::Notify;
 
 /// Messages that may wait for a peer that reads slowly.
 const PEER_QUEUE: usize = 512;
@@ -129,6 +130,8 @@ pub struct HubConfig {
     pub url_without_mail: Option<String>,
     /// The cluster's options with which this hub was started.
     pub start_options: StartOptions,
+    /// The running hub notifies this when the cluster's options make it public.
+    pub on_public: Arc<Notify>,
     /// Whether `--serve anybody` is set.
     pub serves_anybody: bool,
     /// How forums are placed on peers.
@@ -323,6 +326,7 @@ impl HubConfig {
             admin_token: admin_token::of(&options, &data_dir(&options)),
             is_admin_token_given: options.admin_token.is_some(),
             is_self_contained: false,
+            on_public: Arc::default(),
             serves_anybody: all.added.serve == Some(Serve::Anybody),
             domain_url: options.domain.as_ref().map(|_| presets::origin(&cluster[&hub_id.get()].http)),
             url_without_mail: mail::public_url_without_mail(&options)?,

@@ -2,6 +2,7 @@
 
 use loop_hub_consensus::config::ConsensusConfig;
 use loop_hub_fleet::config::FleetConfig;
+use loop_hub_options::cluster::PUBLIC_URL;
 use loop_hub_recovery::RecoveryConfig;
 use loop_net::{forwarded::authority, tls::is_this_machine};
 use loop_raft_store::log_store::Engine;
@@ -30,7 +31,12 @@ impl HubConfig {
     /// Returns whether other machines are meant to reach this hub's port for browsers, directly or through a proxy.
     pub fn is_public(&self) -> bool {
         let has_public_name = |url: &str| authority(url).is_some_and(|authority| !is_this_machine(authority));
-        !self.http_listen.ip().is_loopback() || has_public_name(&self.public_url())
+        // The cluster's value cannot make a hub private whose own options name a public address.
+        let own_url = self.start_options.0.iter().find(|option| option.name == PUBLIC_URL);
+        !self.http_listen.ip().is_loopback()
+            || has_public_name(&self.public_url())
+            || self.domain_url.as_deref().is_some_and(has_public_name)
+            || own_url.is_some_and(|url| has_public_name(url.value()))
     }
 
     /// The address in links that leave this hub: in mails, webhooks and invitations.

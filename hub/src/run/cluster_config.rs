@@ -13,7 +13,7 @@ use loop_hub_consensus::{
 };
 use loop_hub_edge::gateway::configurable::Configurable;
 use loop_hub_options::{
-    cluster::{SMTP_URL, names},
+    cluster::{PUBLIC_URL, SMTP_URL, names},
     options::Options,
 };
 use loop_proto::{
@@ -25,7 +25,7 @@ use parking_lot::Mutex;
 
 use super::{
     live_config::LiveConfig,
-    option_rules::{MailTrial, Start, find, put},
+    option_rules::{DOMAIN, MailTrial, Start, find, is_copied_permission, leads_to, put},
 };
 use crate::config::{HubConfig, OPERATOR, lacks_password, shown_value};
 
@@ -49,16 +49,26 @@ const CONFIGURATION: Duty = Duty {
 /// One hub's view of the cluster's configuration.
 pub(super) struct ClusterConfig {
     config: Arc<HubConfig>,
-    own: v1::StartOptions,
+    /// This has all of the hub's options, including those that [`Self::own`] leaves out.
+    started_with: v1::StartOptions,
+    /// These values hold where the cluster has none.
+    defaults: Options,
     live: LiveConfig,
     log: AgreedLog,
     in_force: Mutex<InForce>,
 }
 
+/// The options in force can change only when one of these facts does.
+#[derive(PartialEq)]
+struct Basis {
+    version: u64,
+    members: Vec<u64>,
+    can_store: bool,
+}
+
 #[derive(Default)]
 struct InForce {
-    /// The other fields follow from this version of the stored configuration.
-    version: Option<u64>,
+    basis: Option<Basis>,
     options: Vec<v1::ClusterOption>,
     /// The stored configuration has all that this hub's start changes.
     is_stored: bool,
@@ -69,12 +79,18 @@ struct InForce {
 
 impl ClusterConfig {
     pub fn new(config: Arc<HubConfig>, folder_id: u64, live: LiveConfig, log: AgreedLog) -> Arc<Self> {
-        let own = v1::StartOptions {
+        let domain = config.domain_url.clone().map(|url| v1::ClusterOption {
+            name: DOMAIN.to_owned(),
+            value: Some(url),
+            ..Default::default()
+        });
+        let started_with = v1::StartOptions {
             hub_id: config.hub_id.get(),
             folder_id,
-            options: config.start_options.0.clone(),
+            options: config.start_options.0.iter().cloned().chain(domain).collect(),
         };
-        let cluster = Self { config, own, live, log, in_force: Mutex::default() };
+        let defaults = config.with_cluster_options(&[]).map(|plain| plain.to_options()).unwrap_or_default();
+        let cluster = Self { config, started_with, defaults, live, log, in_force: Mutex::default() };
         cluster.follow_state();
         Arc::new(cluster)
     }
@@ -90,14 +106,9 @@ impl ClusterConfig {
         let overruled = self.describe().into_iter().filter(|option| !option.overruled_hubs.is_empty());
         let mut notes = Vec::from_iter(overruled.map(|option| overruled_note(&option)));
         let stored = self.stored();
-        let members = self.members();
-        let start = Start { stored: &stored, own: &self.own, members: &members };
-        notes.extend(start.leftovers().map(leftover_note));
-
-        let public_url = find(&stored.options, "public-url").and_then(|option| option.value.as_deref());
-        // In a larger cluster each hub has its own name.
-        if let (Some(public_url), Some(domain), [_]) = (public_url, &self.config.domain_url, &members[..])
-            && !public_url.starts_with(domain)
+        let public_url = find(&stored.options, PUBLIC_URL).and_then(|option| option.value.as_deref());
+        if let Some((public_url, domain)) = public_url.zip(self.sole_domain())
+            && !leads_to(public_url, domain)
         {
             notes.push(format!(
                 "links lead to {public_url}, and not to this server's --domain: `hubctl config set public-url={domain}` changes that"
@@ -128,10 +139,15 @@ impl ClusterConfig {
         }
     }
 
-    /// Puts a new version of the stored configuration into force.
+    /// Puts the stored configuration into force, if it or the cluster has changed.
     fn follow_state(&self) {
         let mut in_force = self.in_force.lock();
-        if in_force.version == Some(self.log.read(|state| state.configuration().version)) {
+        let basis = Some(Basis {
+            version: self.log.read(|state| state.configuration().version),
+            members: self.members(),
+            can_store: self.can_store(),
+        });
+        if in_force.basis == basis {
             return;
         }
         let stored = self.stored();
@@ -139,12 +155,15 @@ impl ClusterConfig {
         let config = self.config.with_cluster_options(&merged.options);
         if let Ok(config) = &config {
             self.live.set(config);
+            if config.is_public() {
+                config.on_public.notify_one();
+            }
         }
 
         let before = std::mem::replace(
             &mut *in_force,
             InForce {
-                version: Some(stored.version),
+                basis,
                 is_stored: merged == stored,
                 options: merged.options,
                 lacks_assist: config.as_ref().is_ok_and(HubConfig::lacks_assist),
@@ -152,16 +171,21 @@ impl ClusterConfig {
             },
         );
         if in_force.is_stored {
-            self.log_changes(if before.is_stored { &before.options } else { &[] }, &in_force.options);
+            self.log_changes(before.is_stored.then_some(&before.options[..]), &in_force.options);
         }
     }
 
-    fn log_changes(&self, before: &[v1::ClusterOption], options: &[v1::ClusterOption]) {
-        for option in names().filter(|name| find(before, name) != find(options, name)) {
+    /// Without earlier options, this logs each one that the cluster or this hub has.
+    fn log_changes(&self, before: Option<&[v1::ClusterOption]>, options: &[v1::ClusterOption]) {
+        let is_news = |name: &&str| match before {
+            Some(before) => find(before, name) != find(options, name),
+            None => find(options, name).or(find(&self.started_with.options, name)).is_some(),
+        };
+        for option in names().filter(is_news) {
             let taken = find(options, option);
             let value = taken.and_then(shown_value).unwrap_or_else(|| "its default".to_owned());
             let source = source(taken);
-            let own = find(&self.own.options, option);
+            let own = find(&self.started_with.options, option);
             if own.is_some_and(|own| taken.is_none_or(|taken| taken.value != own.value)) {
                 tracing::warn!(
                     option,
@@ -188,7 +212,7 @@ impl ClusterConfig {
 
     /// Tries both mail servers if two hubs have brought different ones, so that an outdated password on one hub does not end all mail.
     async fn try_mail(&self, stored: &v1::Configuration) -> MailTrial {
-        if !(Start { stored, own: &self.own, members: &[] }).contests_mail() {
+        if !(Start { stored, own: &self.own(), members: &[] }).contests_mail() {
             return MailTrial::Undecided;
         }
         let of_cluster =
@@ -204,24 +228,50 @@ impl ClusterConfig {
     }
 
     fn merge(&self, stored: &v1::Configuration, trial: MailTrial) -> v1::Configuration {
-        let start = Start { stored, own: &self.own, members: &self.members() };
+        let start = Start { stored, own: &self.own(), members: &self.members() };
         start.merge(trial, |options| self.config.with_cluster_options(options).is_ok())
     }
 
     fn describe(&self) -> Vec<v1::OptionInForce> {
         let stored = self.stored();
-        let start = Start { stored: &stored, own: &self.own, members: &self.members() };
+        let start = Start { stored: &stored, own: &self.own(), members: &self.members() };
         let in_force = self.in_force.lock();
         let describe = |name: &str| {
             let option = find(&in_force.options, name);
             v1::OptionInForce {
                 name: name.to_owned(),
-                value: option.and_then(shown_value),
+                value: option.map_or_else(|| self.default_value(name), shown_value),
                 source: source(option),
                 overruled_hubs: start.overruled_hubs(name),
             }
         };
         names().map(describe).collect()
+    }
+
+    /// Returns no value for an option whose default cannot be written as one.
+    fn default_value(&self, name: &str) -> Option<String> {
+        match name {
+            PUBLIC_URL => self.sole_domain().map(str::to_owned),
+            _ => self.defaults.cluster_option(name),
+        }
+    }
+
+    /// Returns the `--domain` of a cluster's only hub. In a larger cluster each hub has its own name.
+    fn sole_domain(&self) -> Option<&str> {
+        self.config.domain_url.as_deref().filter(|_| self.members().len() == 1)
+    }
+
+    /// Returns this hub's start. A copied permission counts only while the hub cannot learn whether the original still exists.
+    fn own(&self) -> v1::StartOptions {
+        let mut own = self.started_with.clone();
+        if self.can_store() {
+            own.options.retain(|option| !is_copied_permission(option));
+        }
+        own
+    }
+
+    fn can_store(&self) -> bool {
+        self.log.read(HubState::level) >= level::SAFE_DEFAULTS
     }
 
     fn stored(&self) -> v1::Configuration {
@@ -241,9 +291,9 @@ impl Work for &ClusterConfig {
     fn pass(&mut self) -> BoxFuture<'_, Result<(), Failure>> {
         Box::pin(async {
             self.follow_state();
-            let can_store =
-                self.log.read(HubState::level) >= level::SAFE_DEFAULTS && self.log.freshness().has_quorum();
-            if can_store && self.has_work() {
+            // A hub that has been removed must not bring its permissions back.
+            let is_member = self.members().contains(&self.started_with.hub_id);
+            if self.has_work() && self.can_store() && is_member && self.log.freshness().has_quorum() {
                 self.store_start().await?;
             }
             if self.in_force.lock().options.iter().any(lacks_password) {
@@ -293,6 +343,17 @@ impl Configurable for ClusterConfig {
             };
             put(&mut next.options, name, Some(&option));
         }
+        // As at a start, `--domain` says where the links in mails lead, unless the operator does.
+        let has_value = |name| find(&next.options, name).is_some_and(|option| option.value.is_some());
+        if has_value(SMTP_URL) && !has_value(PUBLIC_URL) {
+            let option = v1::ClusterOption {
+                name: PUBLIC_URL.to_owned(),
+                value: self.config.domain_url.clone(),
+                hub_id: OPERATOR,
+                ..Default::default()
+            };
+            put(&mut next.options, PUBLIC_URL, Some(&option));
+        }
         self.config.with_cluster_options(&next.options).map_err(|error| error.to_string())?;
         Ok(next)
     }
@@ -304,15 +365,6 @@ fn source(option: Option<&v1::ClusterOption>) -> String {
         Some(OPERATOR) => "operator".to_owned(),
         Some(hub) => format!("h{hub}"),
     }
-}
-
-fn leftover_note(option: &v1::ClusterOption) -> String {
-    let name = &option.name;
-    let value = option.value();
-    format!(
-        "--{name} {value} holds for all hubs, although none is started with it any more: keep it with `hubctl config set {name}={value}`, \
-         or end it with `hubctl config unset {name}`"
-    )
 }
 
 fn overruled_note(option: &v1::OptionInForce) -> String {

@@ -79,6 +79,7 @@ fn offers(config: &HubConfig) -> Offers {
         plugins: !config.scripts.plugin_peers.is_empty(),
         mails: config.scripts.mail.is_some(),
         is_public: config.is_public(),
+        hsts: config.https.hsts,
     }
 }
 

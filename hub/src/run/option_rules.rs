@@ -5,13 +5,17 @@
 //!
 //! A *gap* is an option for which the cluster has no value. A value is *typed* if it comes from a hub's flags, environment or `--config`.
 //! It is *implied* if the hub has got it by its code, from a recovery, or from `--domain`.
+//!
+//! A *permission* is a value that lets others do more. It needs a source: the operator's order, or a member for which it is typed.
 
-use loop_hub_options::cluster::{FAMILIES, MAIL_FROM, SMTP_URL};
+use loop_hub_options::cluster::{FAMILIES, MAIL_FROM, PUBLIC_URL, SMTP_URL};
 use loop_proto::v1::{ClusterOption, Configuration, StartOptions};
 
 use crate::config::OPERATOR;
 
-/// These options let others do more, so the operator is told if no hub was given the value that is in force.
+/// A hub's start has its `--domain` under this name, as a URL. It is no option of the cluster, because each hub may have its own.
+pub const DOMAIN: &str = "domain";
+/// The values of these options are permissions, unless they switch the option off.
 const PERMISSIONS: [&str; 4] = ["realtime", "assist", "webhook-networks", "plugin-peers"];
 /// A mail server accepts only certain senders, so these two come from the same hub if they are chosen by a trial.
 const MAIL_ACCOUNT: [&str; 2] = [SMTP_URL, MAIL_FROM];
@@ -56,6 +60,20 @@ fn is_off(option: &ClusterOption) -> bool {
     matches!(option.value.as_deref(), Some("false" | ""))
 }
 
+fn is_permission(option: &ClusterOption) -> bool {
+    PERMISSIONS.contains(&option.name.as_str()) && !is_off(option)
+}
+
+/// Returns whether this is only a copy of a permission. The operator may have withdrawn the original since it was made.
+pub fn is_copied_permission(option: &ClusterOption) -> bool {
+    option.is_implied && is_permission(option)
+}
+
+/// Returns whether a URL leads to the host and port of `origin`.
+pub fn leads_to(url: &str, origin: &str) -> bool {
+    url.strip_prefix(origin).is_some_and(|path| path.is_empty() || path.starts_with('/'))
+}
+
 impl Start<'_> {
     /// Returns the configuration after this start, with the version unchanged. It takes only combinations that are valid.
     pub fn merge(&self, trial: MailTrial, is_valid: impl Fn(&[ClusterOption]) -> bool) -> Configuration {
@@ -72,6 +90,16 @@ impl Start<'_> {
             } else if family.iter().any(|name| self.is_changed(name)) && is_valid(&replaced) {
                 // The changed option does not fit the stored ones, but it fits those with which the hub was started.
                 options = replaced;
+            }
+        }
+
+        for option in &mut options {
+            // A hub's `--insecure-plaintext` is a permission too.
+            if option.allows_plaintext && !self.has_source(option) {
+                option.allows_plaintext = false;
+            }
+            if let Some(domain) = self.new_domain_for(option) {
+                option.value = Some(domain.to_owned());
             }
         }
 
@@ -104,20 +132,42 @@ impl Start<'_> {
             .collect()
     }
 
-    /// Returns the permissions that have outlived the hub or the option from which they came.
-    pub fn leftovers(&self) -> impl Iterator<Item = &ClusterOption> {
-        self.stored.options.iter().filter(|stored| {
-            let is_typed_here = find_same(&self.own.options, stored).is_some_and(|own| !own.is_implied);
-            let is_wanted = stored.hub_id == OPERATOR || is_typed_here || self.is_typed_elsewhere(stored);
-            PERMISSIONS.contains(&stored.name.as_str()) && !is_off(stored) && !is_wanted
-        })
+    /// Returns the stored value of an option, unless it is a permission whose source is gone.
+    fn lasting(&self, name: &str) -> Option<&ClusterOption> {
+        find(&self.stored.options, name).filter(|stored| !is_permission(stored) || self.has_source(stored))
+    }
+
+    fn has_source(&self, stored: &ClusterOption) -> bool {
+        let is_given = |start: &StartOptions| {
+            find_same(&start.options, stored).is_some_and(|option| !is_copied_permission(option))
+        };
+        stored.hub_id == OPERATOR || is_given(self.own) || self.other_starts().any(is_given)
+    }
+
+    /// Returns this hub's domain if `option` is a `public-url` that the server has moved away from.
+    fn new_domain_for(&self, option: &ClusterOption) -> Option<&str> {
+        let url = option.value.as_deref().filter(|_| option.name == PUBLIC_URL)?;
+        let domain = find(&self.own.options, DOMAIN)?;
+        let is_typed_here = find_same(&self.own.options, option).is_some_and(|own| !own.is_implied);
+        let serves_url =
+            |start: &StartOptions| find(&start.options, DOMAIN).is_some_and(|at| leads_to(url, at.value()));
+        let is_served = serves_url(self.own) || self.other_starts().any(serves_url);
+        if is_typed_here || self.is_typed_elsewhere(option) || is_served {
+            return None;
+        }
+
+        let was_served = self.stored.starts.iter().any(serves_url);
+        let is_new = self.stored.starts.iter().all(|start| find_same(&start.options, domain).is_none());
+        // In a larger cluster, the URL may be a name that all hubs share.
+        let is_alone = self.members == [self.own.hub_id];
+        (was_served || is_new && is_alone).then(|| domain.value())
     }
 
     fn choose(&self, name: &str, family: &[&str], trial: MailTrial) -> Option<&ClusterOption> {
         let own = find(&self.own.options, name);
-        let Some(stored) = find(&self.stored.options, name) else {
+        let Some(stored) = self.lasting(name) else {
             // An implied value may be an old copy of one that the operator has removed since.
-            let is_missing = |name: &&str| self.is_typed(name) && find(&self.stored.options, name).is_none();
+            let is_missing = |name: &&str| self.is_typed(name) && self.lasting(name).is_none();
             return own.filter(|_| {
                 self.previous().is_none() || self.is_changed(name) || family.iter().any(is_missing)
             });
@@ -251,15 +301,81 @@ mod tests {
         }
     }
 
-    #[test]
-    fn after_a_recovery_typed_options_count_and_other_permissions_are_reported() {
-        let lost = start(&Configuration::default(), 1, "replicas=2 realtime=true", MailTrial::Undecided);
-        let own = StartOptions { hub_id: 1, folder_id: 99, options: options(1, "replicas=1") };
-        let stored = Start { stored: &lost, own: &own, members: &[1] }.merge(MailTrial::Undecided, is_valid);
-        assert_eq!(values(&stored), "realtime=true replicas=1");
+    /// Returns the configuration after a start of h1, when the cluster has no other hub.
+    fn start_alone(stored: &Configuration, folder_id: u64, text: &str) -> Configuration {
+        let own = StartOptions { hub_id: 1, folder_id, options: options(1, text) };
+        let merge = |stored: &Configuration| {
+            Start { stored, own: &own, members: &[1] }.merge(MailTrial::Undecided, is_valid)
+        };
+        let merged = merge(stored);
+        assert!(merge(&merged) == merged, "{text} would change it again");
+        merged
+    }
 
-        let recovered = Start { stored: &stored, own: &own, members: &[1] };
-        assert_eq!(Vec::from_iter(recovered.leftovers().map(|option| &option.name)), ["realtime"]);
+    #[test]
+    fn after_a_recovery_typed_options_count_and_other_permissions_end() {
+        let lost = start_alone(&Configuration::default(), 1, "assist=true replicas=2 realtime=true");
+        assert_eq!(values(&start_alone(&lost, 99, "assist=true replicas=1")), "assist=true replicas=1");
+    }
+
+    #[test]
+    fn only_its_permissions_end_with_a_removed_hub() {
+        for (first, removed, expected) in [
+            ("", "realtime=true assist=true plugin-peers=p1 webhook-networks=a", ""),
+            ("", "realtime=false replicas=2", "realtime=false replicas=2"),
+            ("realtime=true", "realtime=true", "realtime=true"),
+            ("webhook-networks=a", "webhook-networks=b", "webhook-networks=a"),
+        ] {
+            let stored = start(&Configuration::default(), 2, removed, MailTrial::Undecided);
+            let stored = start(&stored, 1, first, MailTrial::Undecided);
+            assert_eq!(values(&start_alone(&stored, 1, first)), expected, "{removed}");
+        }
+
+        let ordered = Configuration { options: options(OPERATOR, "realtime=true"), ..Default::default() };
+        assert_eq!(values(&start_alone(&ordered, 1, "")), "realtime=true");
+    }
+
+    #[test]
+    fn mail_needs_tls_once_the_hub_that_waived_it_is_removed() {
+        let mut own = StartOptions { hub_id: 2, folder_id: 2, options: options(2, "smtp-url~a") };
+        own.options[0].allows_plaintext = true;
+        let second = Start { stored: &Configuration::default(), own: &own, members: &[1, 2] };
+        let stored = start(&second.merge(MailTrial::Undecided, is_valid), 1, "", MailTrial::Undecided);
+        assert!(stored.options[0].allows_plaintext);
+        assert!(!start_alone(&stored, 1, "").options[0].allows_plaintext);
+    }
+
+    #[test]
+    #[rustfmt::skip]
+    fn links_follow_a_server_to_its_new_domain() {
+        // The operator sets the URL between two starts. Another folder means a recovery.
+        for (case, before, url, folder_id, after, expected) in [
+            ("a changed domain",      "domain=old", "old",     1,  "domain=new",                "new"),
+            ("a first domain",        "",           "old",     1,  "domain=new",                "new"),
+            ("a recovery",            "domain=old", "old",     99, "domain=new public-url~old", "new"),
+            ("a similar name",        "",           "new.org", 1,  "domain=new",                "new"),
+            ("a path there stays",    "",           "new/a",   1,  "domain=new",                "new/a"),
+            ("a later order stays",   "domain=old", "proxy",   1,  "domain=old",                "proxy"),
+            ("also after a recovery", "domain=old", "proxy",   99, "domain=old",                "proxy"),
+            ("a typed URL stays",     "domain=old", "old",     1,  "domain=new public-url=old", "old"),
+        ] {
+            let mut stored = start_alone(&Configuration::default(), 1, before);
+            stored.options = options(OPERATOR, &format!("public-url={url}"));
+            assert_eq!(values(&start_alone(&stored, folder_id, after)), format!("public-url={expected}"), "{case}");
+        }
+    }
+
+    #[test]
+    fn in_a_larger_cluster_links_leave_only_a_name_that_no_hub_has_any_more() {
+        for (url, second, expected) in
+            [("old", "domain=two", "new"), ("old", "domain=old", "old"), ("shared", "domain=two", "shared")]
+        {
+            let stored = start(&Configuration::default(), 1, "domain=old", MailTrial::Undecided);
+            let mut stored = start(&stored, 2, second, MailTrial::Undecided);
+            stored.options = options(OPERATOR, &format!("public-url={url}"));
+            let moved = start(&stored, 1, "domain=new", MailTrial::Undecided);
+            assert_eq!(values(&moved), format!("public-url={expected}"));
+        }
     }
 
     #[test]

@@ -52,7 +52,7 @@ pub fn welcome(hub: &Parts, ports: &Ports) -> io::Result<Option<impl Future<Outp
          manage     hubctl --data-dir {dir} status\n"
     );
     let is_choosing = config.serve_choice().is_some();
-    let is_local = !config.is_public();
+    let offers = hub.live.offers.clone();
     let mut waiting = Some(format!("Visitors wait for a restore: hubctl --data-dir {dir} restore BACKUP\n"));
     let archive_advice = format!(
         "archive    hubctl --data-dir {dir} archive on (a peer and one key then bring this server back)\n"
@@ -75,7 +75,7 @@ pub fn welcome(hub: &Parts, ports: &Ports) -> io::Result<Option<impl Future<Outp
             }
             sleep(CHECK_EVERY).await;
         }
-        let is_sites_only = admin.log.read(|state| state.policy_for(is_local).sites_only);
+        let is_sites_only = admin.log.read(|state| state.policy_for(!offers.is_public).sites_only);
         text += if is_sites_only {
             "embed      create a site in the dashboard, which then shows the line for your pages\n"
         } else {

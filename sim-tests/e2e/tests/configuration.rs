@@ -64,7 +64,11 @@ async fn an_option_of_one_hub_holds_for_all_and_a_restart_undoes_no_order() -> R
         let said = leader.hubctl(&format!("config set realtime=true {wrong}")).await?;
         assert!(said.code != Some(0) && said.err.contains(why), "{said:?}");
     }
-    assert_eq!(option(&leader.done("config show").await?, "realtime")["value"], "false");
+    let shown = leader.done("config show").await?;
+    assert_eq!(option(&shown, "realtime")["value"], "false");
+    assert_eq!(option(&shown, "replicas-max")["value"], "4", "the default is shown");
+    let doctor = leader.run("doctor").await?;
+    assert!(doctor.out.contains("mail server"), "{doctor:?}");
     leader.done("config set realtime=true mail-from=desk@example.org").await?;
     until_socket_io_answers(&follower, 200).await;
 
@@ -108,5 +112,52 @@ async fn an_option_of_one_hub_holds_for_all_and_a_restart_undoes_no_order() -> R
     let has_mail_duty =
         |shown: &Value| shown["duties"].as_array().into_iter().flatten().any(|duty| duty["name"] == "mail");
     follower.until("mail has ended", "duties", |shown| !has_mail_duty(shown)).await;
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_permission_ends_with_its_hub_and_a_copy_does_not_bring_it_back() -> Result<()> {
+    let mut first = Installation::standalone().await?;
+    let mut second = Installation::hub()?.with("--realtime true");
+    first.add_hub(&mut second).await?;
+    let realtime = |shown: &Value| option(shown, "realtime")["value"].clone();
+    first.until("the permission holds", "config show", |shown| realtime(shown) == "true").await;
+    eventually("h2 is removed", PATIENCE, || first.done("hub remove h2 --yes")).await;
+    first.until("the permission has ended", "config show", |shown| realtime(shown).is_null()).await;
+
+    first.stop().await?;
+    let file = first.data_dir().join("group.toml");
+    fs::write(&file, fs::read_to_string(&file)? + "realtime = true\nfeed-delay-s = 7\n")?;
+    first.start("")?;
+    first.ready().await;
+    let shown = first.done("config show").await?;
+    assert!(option(&shown, "feed-delay-s")["value"] == "7" && realtime(&shown).is_null(), "{shown:#}");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn links_lead_to_the_new_domain_after_a_restart_and_after_a_restore() -> Result<()> {
+    let sink = Sink::start().await?;
+    let mut hub = Installation::hub()?;
+    hub.start("--standalone --domain old.localhost")?;
+    hub.ready().await;
+    let mail = sink.mail_flags().replace("--smtp-url ", "smtp-url=").replace("--mail-from ", "mail-from=");
+    let public_url = |shown: Value| option(&shown, "public-url")["value"].clone();
+    assert_eq!(public_url(hub.done(&format!("config set {mail}")).await?), "https://old.localhost");
+    let backup = tempfile::tempdir()?;
+    hub.done(&format!("backup {}/new", backup.path().display())).await?;
+
+    hub.stop().await?;
+    let mut moved = hub.without("--domain old.localhost");
+    let mut restored = Installation::hub()?.with("--standalone");
+    for hub in [&mut moved, &mut restored] {
+        hub.start("--domain new.localhost")?;
+        hub.ready().await;
+    }
+    restored.hubctl(&format!("restore {}/new", backup.path().display())).await?;
+    for hub in [&moved, &restored] {
+        assert_eq!(public_url(hub.done("config show").await?), "https://new.localhost");
+        hub.done("config test-mail olga@example.org").await?;
+    }
     Ok(())
 }

@@ -155,8 +155,8 @@ async fn a_session_that_came_by_https_is_told_neither_in_plain_text_nor_to_scrip
 
 #[tokio::test]
 async fn browsers_are_told_by_https_to_insist_on_it_and_not_for_this_machine() {
-    let hsts = Some(Duration::from_secs(60));
-    let server = start(HttpConfig { hsts, ..HttpConfig::default() }, usual).await;
+    let offers = loop_hub_edge::Offers { hsts: Some(Duration::from_secs(60)), ..Default::default() }.into();
+    let server = start(HttpConfig { offers, ..HttpConfig::default() }, usual).await;
     for (scheme, host, told) in [
         ("https", "chat.example", Some("max-age=60")),
         ("http", "chat.example", None),

@@ -13,6 +13,7 @@ use loop_net::doctor::Report;
 
 pub use config::DoctorConfig;
 pub use here::{lifetime_left, time_left};
+pub use others::cluster_options;
 
 /// Looks at this machine, and at the way to each of the other hubs. `file`: where the settings are from, if that is a file.
 pub async fn examine(config: &DoctorConfig, env: &Environment, file: Option<&Path>) -> Report {

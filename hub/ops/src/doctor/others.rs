@@ -44,11 +44,7 @@ pub async fn look(
         Some(Identity { folder, group, .. }) => v1::HubNode { folder_id: folder, group_id: group, ..own },
         None => own,
     };
-    let secure = config.group_secret.as_ref().map(|secret| {
-        let before = config.group_secret_old.as_ref().map(Authority::of);
-        let tls = HubTls::new(&Authority::of(secret), before.as_ref(), PlainText::Never);
-        tls.expect("a certificate needs nothing but the secret").around(plain.clone())
-    });
+    let secure = with_tls(config, plain);
     let caller = Caller { own, secret: AttachSecret::new(config.group_secret.as_ref()), plain, secure };
     let hubs = caller.others(config, ops_listen).await;
     let found = join_all(hubs.iter().map(|(at, id)| caller.look(at, *id))).await;
@@ -56,6 +52,31 @@ pub async fn look(
         .zip(found)
         .flat_map(|((at, _), lines)| lines.into_iter().map(move |line| (at.clone(), line)))
         .collect()
+}
+
+/// Asks the hub with these settings for the cluster's options. It returns none if that hub does not run.
+pub async fn cluster_options(
+    config: &ConsensusConfig,
+    ops_listen: SocketAddr,
+    plain: &Io,
+) -> Vec<v1::OptionInForce> {
+    let secure = with_tls(config, plain);
+    let Ok(channel) = channel::connect_lazy(secure.as_ref().unwrap_or(plain), &ops_listen.to_string()) else {
+        return Vec::new();
+    };
+    let request = authorized(Request::new(v1::ConfigureRequest::default()), Some(&config.admin_token));
+    let mut hub = AdminServiceClient::new(channel);
+    let answer = timeout(ANSWERS_WITHIN, hub.configure(request)).await;
+    answer.ok().and_then(Result::ok).map(|reply| reply.into_inner().options).unwrap_or_default()
+}
+
+/// Returns a way to dial by the group's TLS, if the settings have the secret for it.
+fn with_tls(config: &ConsensusConfig, plain: &Io) -> Option<Io> {
+    config.group_secret.as_ref().map(|secret| {
+        let before = config.group_secret_old.as_ref().map(Authority::of);
+        let tls = HubTls::new(&Authority::of(secret), before.as_ref(), PlainText::Never);
+        tls.expect("a certificate needs nothing but the secret").around(plain.clone())
+    })
 }
 
 impl Caller<'_> {
