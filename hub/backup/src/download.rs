@@ -54,7 +54,7 @@ impl Download<'_> {
         let _work_dir = WorkDir(self.work_dir);
         let dir = self.work_dir.join(PACKED_FOLDER);
 
-        let made = back_up_within(&admin, &dir, self.now_ms, self.hub.reserve_bytes()).await?;
+        let made = back_up_within(&admin, &dir, self.now_ms, self.hub.reserve_bytes(self.work_dir)).await?;
         let report = made.ok_or_else(|| AdminError::Impossible(NO_ROOM.to_owned()))?;
         if let Some(why) = report.problem() {
             return Err(AdminError::Unfinished(format!("{why}. `hubctl backup` saves all that can be read")));

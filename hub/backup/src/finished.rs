@@ -24,6 +24,8 @@ pub struct Backup {
     pub group: Option<u64>,
     /// Unix time when it was begun.
     pub begun_at_ms: u64,
+    /// The hubs have checked every copy in it.
+    pub is_verified: bool,
     /// The newest record in its forums. Accounts, passwords and sites were saved after it.
     pub forums_record: u64,
     /// The hubs' newest record when all of that was saved.
@@ -54,6 +56,7 @@ impl Backup {
         Ok(Self {
             group: contents.group,
             begun_at_ms: contents.begun_at_ms,
+            is_verified: contents.verified,
             forums_record,
             last_record: forums_record.max(contents.ids.next_task.saturating_sub(1)),
             forums: forums

@@ -19,6 +19,7 @@ mod moving;
 mod options;
 mod progress;
 mod restore;
+mod sizes;
 
 pub use check::{BadCopy, CheckReport, DamagedFolder, LostMessages, check_with_peers};
 pub use daily::{Daily, DailyFolder, NotMade, is_due};
@@ -33,7 +34,7 @@ pub use import::{
 pub use make::{
     NewBackup,
     report::{BackupReport, FilesKept},
-    room::OwnHub,
+    room::{OwnHub, room_for_anchor},
 };
 pub use moving::{
     images::{AdoptionReport, ImageFiles, adopt_images, belong_to_an_import},

@@ -11,8 +11,17 @@ pub const RECOVER: &str = "stop the hub, and run its usual command line with `re
     recover`. That uses the hub's newest daily backup, and `recover --backup DIR` uses another";
 
 /// Follows [`RECOVER`] if the replicated state may be damaged, because an archive is newer than any backup.
-pub const PREFER_ARCHIVE: &str = "If the Raft log or a snapshot is affected, and peers keep the archive, that loses less: move the \
+const PREFER_ARCHIVE: &str = "If the Raft log or a snapshot is affected, and peers keep the archive, that loses less: move the \
     data folder away, keep the backups in it, and use `recover --key-file FILE` instead";
+
+/// The choices of an operator whose standalone server has lost its log, each on a line.
+pub const LOST_LOG: &str = "Do one of these:
+  - If the files were moved, or their disk is not mounted, bring them back.
+  - If peers keep the archive, recover from it, because that loses least.
+    Move the data folder away, but do not delete it: it may have your backups.
+    Then add `recover --key-file FILE` to the hub's usual command.
+  - Otherwise add `recover` to the usual command, as in `loop-hub --standalone recover`.
+    That uses the newest daily backup. `recover --backup DIR` uses another one.";
 
 /// The words with which the storage layers begin their advice.
 const ADVICE_BEGINS: [&str; 4] = [

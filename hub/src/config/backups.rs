@@ -12,7 +12,7 @@ const KEEP: usize = 7;
 pub struct BackupsConfig {
     /// The backups are in this folder.
     pub dir: PathBuf,
-    /// So many complete ones are kept. With 0, the hub makes none.
+    /// The backups of so many days are kept. With 0, the hub makes none.
     pub keep: usize,
 }
 

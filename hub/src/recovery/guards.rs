@@ -9,7 +9,7 @@ use std::{
 
 use anyhow::{Context, Result, bail, ensure};
 use loop_backup::DailyFolder;
-use loop_hub_recovery::advice::{PREFER_ARCHIVE, RECOVER, is_alone};
+use loop_hub_recovery::advice::{LOST_LOG, is_alone};
 use loop_net::paths;
 use loop_proto::hub_folder::{ANCHOR_FOLDER, LOG_FOLDER, OPS_ADDRESS_FILE, SNAPSHOT_FOLDER};
 use loop_raft_store::log_store::disk::{LOCK, RealDir};
@@ -57,8 +57,7 @@ pub fn check_has_log(config: &HubConfig) -> Result<()> {
     let is_empty = std::fs::read_dir(&log).map_or(!log.exists(), |mut items| items.all(is_leftover));
     ensure!(
         !(is_empty && snapshots.join("current.snapshot").exists() && is_alone(&config.consensus())),
-        "the Raft log in {} is missing. If it was moved, or its disk is not mounted, bring it back. Otherwise {RECOVER}. \
-         {PREFER_ARCHIVE}",
+        "the Raft log in {} is missing. {LOST_LOG}",
         log.display()
     );
     if is_empty {
@@ -78,8 +77,8 @@ fn check_has_no_backup(config: &HubConfig) -> Result<()> {
     }
     ensure!(
         DailyFolder::new(dir.clone()).list().is_empty(),
-        "the Raft log and the snapshot in {} are missing, but {} has daily backups. To get the server back, {RECOVER}. \
-         {PREFER_ARCHIVE}. To begin a new, empty server, move the backups away",
+        "the Raft log and the snapshot in {} are missing, but {} has daily backups. {LOST_LOG}\n  \
+         - To begin a new, empty server, move the backups away.",
         config.data_dir.display(),
         dir.display()
     );

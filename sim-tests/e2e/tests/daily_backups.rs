@@ -55,6 +55,16 @@ async fn run_printed_command(hub: &Installation) -> Result<Output> {
     Ok(command.output().await?)
 }
 
+/// Makes the newest backup look like one from a day in January 1970.
+async fn backdate(hub: &Installation, backups: &Path, day: u64) -> Result<()> {
+    let newest = backups.join(listed(hub, "name").await?[0].as_str().context("no backup")?);
+    let file = newest.join("backup.json");
+    let mut contents: Value = serde_json::from_slice(&fs::read(&file)?)?;
+    contents["begun_at_ms"] = json!((day - 1) * 86_400_000);
+    fs::write(file, contents.to_string())?;
+    Ok(fs::rename(newest, backups.join(format!("1970-01-{day:02}T000000Z")))?)
+}
+
 fn names_in(folder: &Path) -> Result<Vec<String>> {
     fs::read_dir(folder)?.map(|entry| Ok(entry?.file_name().display().to_string())).collect()
 }
@@ -80,11 +90,14 @@ async fn a_server_without_log_and_snapshot_comes_back_from_its_own_backup_by_the
         hub.kill().await?;
         lost.split(' ').try_for_each(|name| fs::remove_dir_all(hub.data_dir().join(name)))?;
         ensure!(!hub.starts().await?, "it has begun as a new server: {}", hub.log());
+        ensure!(hub.log().contains("Do one of these:\n  - "), "{}", hub.log());
         let said = run_printed_command(&hub).await?;
         let report = String::from_utf8_lossy(&said.stdout);
         ensure!(said.status.code() == Some(3) && report.contains("the daily backup"), "{said:?}");
+        ensure!(report.contains(&format!("the recovered hub holds {messages} message")), "{report}");
 
         ensure!(hub.starts().await?, "{}", hub.log());
+        assert!(hub.hubctl("--json status").await?.json()?["health"]["backup_age_ms"].is_u64());
         assert_eq!(owner.read(&forum).await?.len(), messages);
         owner.inbox(&site).await?;
         Person::with_account(&hub.url, "Olga", 2).await?.inbox(&site).await?;
@@ -95,6 +108,14 @@ async fn a_server_without_log_and_snapshot_comes_back_from_its_own_backup_by_the
     let before = listed(&hub, "name").await?;
     back_up_now(&hub).await?;
     assert_eq!(listed(&hub, "name").await?[1], before[0]);
+
+    // The backup from before the recovery stays for its seven days, and no longer.
+    for day in 1..=6 {
+        assert!(listed(&hub, "name").await?.as_array().context("no list")?.contains(&before[0]), "day {day}");
+        backdate(&hub, &hub.data_dir().join("backups"), day).await?;
+        back_up_now(&hub).await?;
+    }
+    assert!(!listed(&hub, "name").await?.as_array().context("no list")?.contains(&before[0]));
     Ok(())
 }
 
@@ -110,22 +131,32 @@ async fn old_backups_go_with_what_was_erased_and_another_servers_stay() -> Resul
     ann.write("tea", "kept").await?;
     let regretted = ann.write("tea", "regretted").await?;
     back_up_now(&hub).await?;
+    backdate(&hub, backups, 1).await?;
     hub.done(&format!("erase message {regretted} --name tea --yes")).await?;
 
     back_up_now(&hub).await?;
     assert_eq!(listed(&hub, "messages").await?, json!([1, 2]));
     assert_eq!(files_with(backups, b"regretted").len(), 1);
+    backdate(&hub, backups, 2).await?;
     back_up_now(&hub).await?;
     assert_eq!(listed(&hub, "messages").await?, json!([1, 1]));
     assert_eq!(files_with(backups, b"regretted").len(), 0);
     let names = names_in(backups)?;
     assert!(names.len() == 3 && names.contains(&"notes".to_owned()), "{names:?}");
 
+    // Further backups of one day replace each other, and no earlier day.
+    for _ in 0..3 {
+        back_up_now(&hub).await?;
+    }
+    let names = names_in(backups)?;
+    assert!(names.contains(&"1970-01-02T000000Z".to_owned()), "{names:?}");
+    assert_eq!(listed(&hub, "messages").await?, json!([1, 1, 1]));
+
     let other = start(&format!("{flags} --backup-keep 1")).await?;
     ann.at(&other.url).write("tea", "by accident").await?;
     back_up_now(&other).await?;
     assert_exit(&other, "status", 8, "is of another server").await?;
-    assert_eq!(names_in(backups)?.len(), 4);
+    assert_eq!(names_in(backups)?.len(), 5);
     Ok(())
 }
 

@@ -17,6 +17,7 @@ use crate::{
     erasure::files_with,
     integrity::assert_exit,
     restores::{back_up, configure},
+    subscribers::subscribe_quietly,
 };
 
 async fn download(hub: &Installation, file: &Path) -> Result<()> {
@@ -26,6 +27,11 @@ async fn download(hub: &Installation, file: &Path) -> Result<()> {
 
 async fn sees(person: &Person, forum: &str, text: &str) -> Result<bool> {
     Ok(person.api(&format!("GET messages?forum={forum}"), "").await?.body.contains(text))
+}
+
+async fn wants_replies(person: &Person, forum: &str) -> Result<bool> {
+    let status = person.act("", forum, json!({"status": {}})).await?;
+    status["status"]["mail"]["topics"]["replies"].as_bool().with_context(|| status.to_string())
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -46,6 +52,8 @@ async fn the_erasures_and_revocations_of_a_newer_backup_apply() -> Result<()> {
     owner.post("ajps_club", "once public").await?;
     owner.claim("ajps_club").await?;
     let image = share(&old.url, &Visitor::arrive(&old.url, "ajps_images").await?, 1).await?;
+    subscribe_quietly(&owner, "garden").await?;
+    subscribe_quietly(&owner, "kitchen").await?;
     let monday = folder.path().join("monday.tar");
     download(&old, &monday).await?;
 
@@ -58,6 +66,8 @@ async fn the_erasures_and_revocations_of_a_newer_backup_apply() -> Result<()> {
     owner.act(&site, "", json!({"revoke_bot": {"user_id": bot_user}})).await?;
     owner.act(&site, "", json!({"ban": {"user_id": troll.user().await?}})).await?;
     configure(&owner, "ajps_club", ("setforumpassword", "open sesame")).await?;
+    owner.get("confirm.php", &[("unsub", "garden"), ("uid", &owner.user().await?.to_string())]).await?;
+    owner.act(&site, "", json!({"set_topics": {}})).await?;
     let tuesday = back_up(&old, folder.path(), "tuesday").await?;
 
     for flags in ["", " --drill"] {
@@ -83,6 +93,13 @@ async fn the_erasures_and_revocations_of_a_newer_backup_apply() -> Result<()> {
             !reset.at(&new.url).act("", "", json!({"export_data": {}})).await?.to_string().contains("rita@")
         );
         owner.at(&new.url).inbox(&site).await?;
+
+        // The owner has left one of two forums, and wants no mail from the site.
+        assert!(!wants_replies(&owner.at(&new.url), &chat).await?);
+        let restored = tempfile::tempdir()?;
+        back_up(&new, restored.path(), "restored").await?;
+        assert_eq!(files_with(restored.path(), b",'inactive','none')").len(), 1);
+        assert_eq!(files_with(restored.path(), b",'active','none')").len(), 1);
     }
 
     // A restore does not pass in silence over a newer backup that it cannot read, nor over half a download.

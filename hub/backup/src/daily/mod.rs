@@ -4,6 +4,8 @@
 //! it lacks something. Anything with another name is the operator's, and is left alone.
 
 mod rules;
+#[cfg(test)]
+mod tests;
 
 use std::{
     fs::{self, DirBuilder, File},
@@ -24,10 +26,11 @@ pub use self::rules::{Daily, is_due};
 use crate::{
     folder::{SUMS, summary::Summary, verify},
     make::{
-        room::{OwnHub, back_up_within},
+        room::{ANCHOR_ROOM_MAX, OwnHub, back_up_within},
         unwritable,
     },
     progress::log_progress,
+    sizes::unshared_bytes,
 };
 
 const INCOMPLETE: &str = ".incomplete";
@@ -37,6 +40,8 @@ const NAME_PATTERN: &str = "0000-00-00T000000Z";
 const RESERVE_BYTES: u64 = 1 << 30;
 /// It also leaves the hub so much room to write in, before that stops taking messages.
 const MARGIN_BYTES: u64 = 512 << 20;
+/// Old backups are not given up for less room than this, unless that is all that is lacking.
+const WORTHWHILE_BYTES: u64 = 128 << 20;
 
 /// Why there is no new complete backup.
 #[derive(Debug)]
@@ -60,12 +65,14 @@ pub struct DailyFolder {
     dir: PathBuf,
     /// This is the last list. A finished backup does not change, so its summary is read only once.
     known: Mutex<Vec<Daily>>,
+    /// Whoever adds or deletes backups holds this.
+    turn: tokio::sync::Mutex<()>,
 }
 
 impl DailyFolder {
     /// Reads and creates nothing yet.
     pub const fn new(dir: PathBuf) -> Self {
-        Self { dir, known: Mutex::new(Vec::new()) }
+        Self { dir, known: Mutex::new(Vec::new()), turn: tokio::sync::Mutex::const_new(()) }
     }
 
     pub fn path(&self) -> &Path {
@@ -104,6 +111,7 @@ impl DailyFolder {
     pub async fn add(&self, hub: &OwnHub, group: u64, keep: usize, now_ms: u64) -> Result<String, NotMade> {
         let cannot_write = |error: io::Error| unwritable(&self.dir, &error);
         let admin = hub.connect()?;
+        let _turn = self.turn.lock().await;
         DirBuilder::new().recursive(true).mode(0o700).create(&self.dir).map_err(cannot_write)?;
         let lock = File::open(&self.dir).map_err(cannot_write)?;
         if matches!(lock.try_lock(), Err(fs::TryLockError::WouldBlock)) {
@@ -112,18 +120,25 @@ impl DailyFolder {
         }
         self.remove_broken_off().map_err(cannot_write)?;
 
-        let reserve_bytes = hub.min_free_bytes.saturating_add(MARGIN_BYTES).max(RESERVE_BYTES);
-        let needed_bytes = self.estimate_bytes(&admin, group).await?;
-        if disk::free(&self.dir).map_err(cannot_write)? < reserve_bytes.saturating_add(needed_bytes) {
-            return Err(NotMade::NoRoom { reserve_bytes });
-        }
-
-        // That was an estimate, and a forum that has changed is saved whole again, so the disk is watched meanwhile.
+        let reserve_bytes = reserve_bytes(hub, hub.anchor_room_bytes(&self.dir));
+        let needed_bytes = reserve_bytes.saturating_add(self.estimate_bytes(&admin, group).await?);
         let mut name = self.unused_name(now_ms);
         let attempt = self.dir.join(format!("{name}{INCOMPLETE}"));
-        let made = back_up_within(&admin, &attempt, now_ms, reserve_bytes).await;
-        self.remove_broken_off().map_err(cannot_write)?;
-        let report = made?.ok_or(NotMade::NoRoom { reserve_bytes })?;
+        let report = loop {
+            let free_bytes = disk::free(&self.dir).map_err(cannot_write)?;
+            if free_bytes >= needed_bytes {
+                // That was an estimate, and a forum that has changed is saved whole again, so the disk is watched meanwhile.
+                let made = back_up_within(&admin, &attempt, now_ms, reserve_bytes).await;
+                self.remove_broken_off().map_err(cannot_write)?;
+                if let Some(report) = made? {
+                    break report;
+                }
+            }
+            let lacking_bytes = needed_bytes.saturating_sub(free_bytes).saturating_add(WORTHWHILE_BYTES);
+            if !self.free_up(group, lacking_bytes).map_err(cannot_write)? {
+                return Err(NotMade::NoRoom { reserve_bytes });
+            }
+        };
 
         let lack = report.problem();
         if lack.is_some() {
@@ -139,6 +154,44 @@ impl DailyFolder {
             admin.note_backup().await?;
         }
         lack.map_or(Ok(name), |why| Err(NotMade::Failed(AdminError::Unfinished(why))))
+    }
+
+    /// Deletes the oldest backups of `group` if the hub needs their room, because its data has grown since they were made.
+    pub fn give_way(&self, hub: &OwnHub, group: u64) -> io::Result<()> {
+        // A backup that is being made watches the disk itself.
+        let Ok(_turn) = self.turn.try_lock() else { return Ok(()) };
+        // The folder does not exist before the first backup.
+        let Ok(free_bytes) = disk::free(&self.dir) else { return Ok(()) };
+        // This spares most hubs the measuring of their anchor.
+        if free_bytes >= reserve_bytes(hub, ANCHOR_ROOM_MAX) {
+            return Ok(());
+        }
+        let reserve_bytes = reserve_bytes(hub, hub.anchor_room_bytes(&self.dir));
+        if free_bytes < reserve_bytes {
+            self.free_up(group, reserve_bytes - free_bytes)?;
+        }
+        Ok(())
+    }
+
+    /// Deletes the oldest expendable backups until they have freed `lacking_bytes`. Returns whether it has deleted any.
+    fn free_up(&self, group: u64, lacking_bytes: u64) -> io::Result<bool> {
+        let own = self.list_own(group);
+        let dirs: Vec<PathBuf> =
+            rules::expendable(&own).iter().map(|daily| self.dir.join(&daily.name)).collect();
+        // If something else fills the disk, the loss of a week of small backups helps nobody.
+        if dirs.is_empty() || unshared_bytes(dirs.clone()) < lacking_bytes.min(WORTHWHILE_BYTES) {
+            return Ok(false);
+        }
+        let mut freed_bytes = 0;
+        for dir in dirs {
+            freed_bytes += unshared_bytes(vec![dir.clone()]);
+            fs::remove_dir_all(&dir)?;
+            tracing::warn!(backup = %dir.display(), "a daily backup is deleted early, because its disk is short of room");
+            if freed_bytes >= lacking_bytes {
+                break;
+            }
+        }
+        Ok(true)
     }
 
     /// A first backup is about as large as one anchor and all that only volunteers have. A later one shares the unchanged files.
@@ -186,7 +239,7 @@ impl DailyFolder {
             Ok(summary) => summary.group == Some(group),
             Err(error) => !has_foreign && matches!(error.kind(), NotFound | InvalidData | UnexpectedEof),
         };
-        let oldest_kept = own.iter().filter(|daily| daily.is_complete).nth(keep.saturating_sub(1));
+        let oldest_kept = rules::first_kept(&own, new, keep);
         let damaged = self.names().filter(|name| {
             new.is_complete
                 && oldest_kept.is_some_and(|kept| *name < kept.name)
@@ -195,6 +248,11 @@ impl DailyFolder {
         });
         outdated.chain(damaged).try_for_each(|name| fs::remove_dir_all(self.dir.join(name)))
     }
+}
+
+/// Returns how much of their disk the daily backups leave free.
+fn reserve_bytes(hub: &OwnHub, anchor_room_bytes: u64) -> u64 {
+    hub.min_free_bytes.saturating_add(MARGIN_BYTES + anchor_room_bytes).max(RESERVE_BYTES)
 }
 
 fn is_daily_name(name: &str) -> bool {

@@ -41,6 +41,7 @@ pub struct Contents {
     /// The id of the group that it is of.
     pub group: Option<u64>,
     pub begun_at_ms: u64,
+    pub verified: bool,
     pub forums: Vec<Kept>,
     /// These forums exist, but no peer has given a copy.
     pub missing: Vec<MissingForum>,

@@ -1,6 +1,7 @@
 //! Reads the few facts by which backups are listed and compared, without keeping their lists of forums in memory.
 
 use std::{
+    collections::BTreeSet,
     fs::File,
     io::{self, BufReader},
     path::Path,
@@ -8,10 +9,10 @@ use std::{
 
 use serde::Deserialize;
 
-use super::{CONTENTS, NextIds};
+use super::{CONTENTS, MissingForum, NextIds};
 
 /// What a finished backup says about itself.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Summary {
     /// This is the id of its group, unless its release did not note that.
     pub group: Option<u64>,
@@ -22,6 +23,8 @@ pub struct Summary {
     pub messages: u64,
     /// This counts the forums and files, including those that other backups share.
     pub bytes: u64,
+    /// These forums existed, but no peer gave a copy.
+    pub missing: BTreeSet<u32>,
 }
 
 #[derive(Default, Deserialize)]
@@ -32,6 +35,7 @@ struct Stored {
     ids: NextIds,
     verified: bool,
     forums: Vec<Size>,
+    missing: Vec<MissingForum>,
     files: Size,
 }
 
@@ -52,6 +56,7 @@ impl Summary {
             is_verified: stored.verified,
             messages: stored.forums.iter().map(|forum| forum.messages).sum(),
             bytes: stored.forums.iter().map(|forum| forum.bytes).sum::<u64>() + stored.files.bytes,
+            missing: stored.missing.iter().map(|missing| missing.forum).collect(),
         })
     }
 

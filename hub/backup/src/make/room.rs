@@ -1,6 +1,10 @@
 //! Makes a backup on a hub's own disk, which it must not fill, because the hub takes no messages then.
 
-use std::{path::Path, time::Duration};
+use std::{
+    os::unix::fs::MetadataExt,
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
 use futures::future::{Either, select};
 use loop_admin::{Admin, AdminError};
@@ -8,11 +12,13 @@ use loop_net::disk;
 use tokio::time::sleep;
 
 use super::{NewBackup, report::BackupReport};
-use crate::progress::Counter;
+use crate::{progress::Counter, sizes::unshared_bytes};
 
 const ANSWER_WITHIN: Duration = Duration::from_secs(15);
 /// A backup writes less than this between two checks of the disk.
 const SPARE_BYTES: u64 = 128 << 20;
+/// However large an anchor is, it gives nothing away while it can grow by so much.
+pub const ANCHOR_ROOM_MAX: u64 = 5 << 30;
 const CHECK_DISK_EVERY: Duration = Duration::from_millis(100);
 
 /// A hub that backs itself up. It asks its own port for operators, as `hubctl backup` would.
@@ -24,6 +30,8 @@ pub struct OwnHub {
     pub token: String,
     /// The hub takes no messages if its disk has less room than this.
     pub min_free_bytes: u64,
+    /// This is the folder of the hub's anchor. It does not exist if the hub has none.
+    pub anchor_dir: PathBuf,
 }
 
 impl OwnHub {
@@ -31,10 +39,25 @@ impl OwnHub {
         Admin::new(std::slice::from_ref(&self.address), ANSWER_WITHIN)?.with_token(self.token.clone().into())
     }
 
-    /// A backup stops when the disk has less room than this.
-    pub(crate) const fn reserve_bytes(&self) -> u64 {
-        self.min_free_bytes.saturating_add(SPARE_BYTES)
+    /// A backup in `dir` stops when its disk has less room than this.
+    pub(crate) fn reserve_bytes(&self, dir: &Path) -> u64 {
+        self.min_free_bytes.saturating_add(SPARE_BYTES + self.anchor_room_bytes(dir))
     }
+
+    /// Returns the room that the anchor needs on the disk of `dir`, which need not exist yet.
+    pub(crate) fn anchor_room_bytes(&self, dir: &Path) -> u64 {
+        let disk_of = |path: &Path| path.metadata().ok().map(|found| found.dev());
+        let disk = dir.ancestors().find_map(disk_of);
+        if disk != disk_of(&self.anchor_dir) {
+            return 0;
+        }
+        room_for_anchor(unshared_bytes(vec![self.anchor_dir.clone()]))
+    }
+}
+
+/// Returns by how much an anchor of this size must be able to grow. With less room, it takes fewer forums, and then evicts some.
+pub fn room_for_anchor(used_bytes: u64) -> u64 {
+    used_bytes.min(ANCHOR_ROOM_MAX)
 }
 
 /// Makes a backup in `dir`. Returns `None` if it has stopped because less than `reserve_bytes` were free.

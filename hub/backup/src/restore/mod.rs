@@ -8,6 +8,7 @@ mod newer;
 mod reader;
 pub mod report;
 mod sender;
+mod unsubscribed;
 
 use std::{collections::BTreeSet, path::Path, sync::Arc};
 

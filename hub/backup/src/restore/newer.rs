@@ -21,6 +21,7 @@ use loop_proto::{
 };
 use sha2::{Digest, Sha256};
 
+use super::unsubscribed::Unsubscribed;
 use crate::{
     folder::{
         CONTENTS, DETAILS, SESSIONS, SUMS, TOMBSTONES, read_details, source::Source, summary::Summary,
@@ -51,8 +52,9 @@ pub struct Newer {
     /// This says why a still newer backup could not be read.
     pub unread: Option<String>,
     pub tombstones: Vec<v1::TombstonePage>,
-    /// These entries shut somebody or something out: bans, confinements, retentions, and blocked images.
+    /// These entries shut somebody or something out: bans, confinements, retentions, blocked images, and choices about mail.
     pub restrictions: Vec<v1::SiteEntry>,
+    pub unsubscribed: Unsubscribed,
     /// A rotation replaces these two, and the older backup may be the one that has leaked.
     pub message_keys: Vec<MessageKey>,
     pub pass_key: Bytes,
@@ -89,6 +91,9 @@ impl Newer {
             }
         }
         found.sort();
+        if let Ok((contents, _)) = verify_only(&source.dir, |_, _| Counter::new(drop), |_| false) {
+            newer.unsubscribed = Unsubscribed::since(contents.forums);
+        }
 
         for (_, path) in found {
             match newer.read(&path) {
@@ -107,7 +112,7 @@ impl Newer {
         ));
     }
 
-    /// Adds a backup that is older than those before it. Its forums' files are not read, so they may be damaged.
+    /// Adds a backup that is older than those before it. Its forums' files may be damaged.
     fn read(&mut self, path: &Path) -> Result<(), AdminError> {
         let is_small = |name: &str| {
             [SUMS, CONTENTS, PEOPLE, SESSIONS, TOMBSTONES, DETAILS, message_keys::FILE].contains(&name)
@@ -131,6 +136,7 @@ impl Newer {
         for file in files.iter().filter(|file| names.contains(**file)).map(|file| dir.join(file)) {
             self.read_parts(&file, is_newest, &settled).map_err(|error| unreadable(&file, &error))?;
         }
+        self.unsubscribed.read(path, &contents.forums);
         Ok(())
     }
 
@@ -172,6 +178,10 @@ impl Newer {
             return;
         }
         if let Some(key) = grant_key(&entry) {
+            // The older backup has no entry of a user who has switched their mail off only since then.
+            if matches!(&entry.value, Some(Value::Contact(contact)) if contact.topics.is_some()) {
+                self.restrictions.push(entry.clone());
+            }
             self.grants.insert(key, entry);
             return;
         }

@@ -210,7 +210,7 @@ impl BackupReader {
         }
     }
 
-    /// Adds the later bans, confinements, retentions and blocked images that concern this backup's sites, forums and users.
+    /// Adds the later restrictions that concern this backup's sites, forums and users.
     fn add_restrictions(&mut self, newer: &Newer) {
         let mut batch = Batch::default();
         let mut pages = Vec::new();
@@ -219,8 +219,11 @@ impl BackupReader {
             let has_scope = *scope == Scope::GROUP.0[..]
                 || self.site_ids.contains(scope)
                 || self.access.get(scope).is_some_and(|forum| newer.has_forum(forum.id));
-            let has_user =
-                !matches!(&entry.value, Some(Value::Ban(ban)) if !self.users.contains_key(&ban.user_id));
+            let has_user = match &entry.value {
+                Some(Value::Ban(ban)) => self.users.contains_key(&ban.user_id),
+                Some(Value::Contact(contact)) => self.users.contains_key(&contact.user_id),
+                _ => true,
+            };
             if has_scope && has_user {
                 self.note_confinement(entry);
                 pages.extend(batch.add(entry.clone()));
@@ -297,6 +300,13 @@ impl BackupReader {
             self.lacks
                 .push(format!("only the first {SUBSCRIPTIONS_MAX} subscriptions of {name} are restored"));
             subscriptions.truncate(SUBSCRIPTIONS_MAX);
+        }
+        newer.unsubscribed.apply(row.id, &mut subscriptions, &self.accounts);
+        if newer.unsubscribed.is_uncertain(row.id) && subscriptions.iter().any(|row| row.active) {
+            self.lacks.push(format!(
+                "people who have unsubscribed from f{} may get its mail again, because a newer backup's copy of it cannot be read",
+                row.id
+            ));
         }
         subscriptions
             .iter()

@@ -11,9 +11,18 @@ use loop_backup::{Backup, DailyFolder, ForumFile, hash_of};
 use loop_hub_consensus::config::ConsensusConfig;
 use loop_net::paths;
 use loop_peer::backend::embedded::read_checkpoint_with_users;
-use loop_proto::{hub_folder::ANCHOR_FOLDER, v1::fact::Kind as Row};
+use loop_proto::{
+    hub_folder::ANCHOR_FOLDER,
+    sites::Scope,
+    v1::{self, fact::Kind as Row},
+};
+use loop_raft_store::machine::{
+    HubState,
+    sites::{Entry, Value},
+};
 
 use crate::{
+    commands,
     config::RecoveryConfig,
     rebuild::{Merge, Source, key_of},
     site_notes::SiteNotes,
@@ -38,6 +47,16 @@ pub fn newest_daily(config: &RecoveryConfig) -> Result<Option<PathBuf>> {
         folder.path().display()
     );
     Ok(folder.newest_intact(group))
+}
+
+/// Lets the status know of this backup. A state that comes from it, or from before it, has no note of it.
+pub fn note_date(backup: &Backup, state: &mut HubState) -> Result<()> {
+    let known = state.sites().backups();
+    if !backup.is_verified || known.verified_at_ms >= backup.begun_at_ms {
+        return Ok(());
+    }
+    let noted = v1::BackupState { verified_at_ms: backup.begun_at_ms, ..known };
+    commands::store_entry(state, &Entry::of(Scope::GROUP, Value::Backups(noted)))
 }
 
 /// Adds the forums of which rows are lacking. Users have other ids in the backup of another group, so of that only messages

@@ -12,7 +12,7 @@ mod sites;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
-use loop_atomjump::dates;
+use loop_atomjump::{dates, import::is_shown};
 use loop_backup::Backup;
 use loop_net::{io::Io, paths};
 use loop_peer::{
@@ -24,6 +24,7 @@ use loop_proto::{
     hub_folder::{ANCHOR_FOLDER, FORMAT_FILE, RECOVERY_FOLDER},
     ids::{ForumId, typed},
     import_file::LOST_PASSWORD,
+    v1::fact::Kind as Row,
     words::counted,
 };
 
@@ -162,6 +163,11 @@ fn prepare(
     let mut base = sources.base(plan, &mut stored, &mut report)?;
     rebuild_anchor(&sources, &mut base, request, &work.new.join(ANCHOR_FOLDER), &mut report)?;
     open_forums(&mut base, &request.open, &mut report)?;
+    if let Some(backup) = backup.as_ref().filter(|backup| backup.group == Some(base.group)) {
+        backup::note_date(backup, &mut base.state)?;
+    }
+    let messages = count_messages(&work.new.join(ANCHOR_FOLDER))?;
+    report.note(format!("the recovered hub holds {}", counted(messages, "message")));
     let kept_index = if plan == Plan::Keep { stored.next_index } else { 0 };
     match base.lost_end {
         Some(recovery) => base.state.note_recovery(recovery),
@@ -179,6 +185,16 @@ fn prepare(
     )?;
     work.commit(&report.to_string()).context("cannot write into the data folder")?;
     Ok(true)
+}
+
+/// Counts the messages that readers get from the anchor in this folder.
+fn count_messages(anchor: &Path) -> Result<usize> {
+    let mut count = 0;
+    Salvage::of_folder(anchor).each_row(|row| {
+        count += usize::from(matches!(&row, Row::MessageStored(row) if is_shown(row)));
+        anyhow::Ok(())
+    })?;
+    Ok(count)
 }
 
 fn open_peer(dir: &Path) -> Result<Salvage> {

@@ -2,6 +2,7 @@
 
 mod daily;
 mod download;
+mod room;
 mod thread;
 
 use std::{
@@ -13,14 +14,16 @@ use std::{
 };
 
 use loop_backup::{Daily, DailyFolder, OwnHub};
-use loop_hub_consensus::duties;
+use loop_hub_consensus::duties::{self, Work};
 use loop_hub_edge::gateway::setup::{BackupFile, Backups, DailyBackup, DailyBackups, Reply};
+use loop_proto::hub_folder::ANCHOR_FOLDER;
 use loop_raft_store::log_store::Sink;
 use tonic::Status;
 
 use self::{
     daily::{BACKUPS, DailyWork, Shared},
     download::Downloads,
+    room::{BACKUP_ROOM, RoomWork},
 };
 use super::{parts::Parts, welcome::reachable};
 
@@ -30,7 +33,7 @@ struct OwnBackups {
     downloads: Downloads,
 }
 
-/// Starts the duty, which ends when the hub goes down. `bound` is the address of the port for operators.
+/// Starts the duties, which end when the hub goes down. `bound` is the address of the port for operators.
 pub(super) fn start(parts: &Parts, bound: SocketAddr) -> Arc<dyn Backups> {
     let config = &parts.config;
     let shared = Arc::new(Shared {
@@ -48,7 +51,12 @@ pub(super) fn start(parts: &Parts, bound: SocketAddr) -> Arc<dyn Backups> {
         let raft = parts.raft.clone();
         let shared = shared.clone();
         tokio::spawn(parts.shutdown.clone().run_until_cancelled_owned(async move {
-            duties::run(&BACKUPS, &shared.log, &raft, &|| Box::new(DailyWork::new(shared.clone()))).await;
+            let make = || Box::new(DailyWork::new(shared.clone())) as Box<dyn Work>;
+            let give_way = || Box::new(RoomWork(shared.clone())) as Box<dyn Work>;
+            tokio::join!(
+                duties::run(&BACKUPS, &shared.log, &raft, &make),
+                duties::run(&BACKUP_ROOM, &shared.log, &raft, &give_way)
+            );
         }));
     }
     Arc::new(OwnBackups { shared, downloads: Downloads::new(config) })
@@ -61,6 +69,7 @@ fn own_hub(parts: &Parts, address: SocketAddr) -> OwnHub {
         address: address.to_string(),
         token: key.map_or_else(|| token.to_owned(), |key| key.behind(token)),
         min_free_bytes: parts.config.min_free_bytes,
+        anchor_dir: parts.config.data_dir.join(ANCHOR_FOLDER),
     }
 }
 

@@ -61,7 +61,7 @@ const dailyPoll = new Poll({
   load: () => ask('api/backups'),
   show(/** @type {{ folder: string, keep: number, backups: DailyBackup[] }} */ { folder, keep, backups }) {
     setSentence('daily-about', keep
-      ? `This hub makes a backup every night, and keeps the newest ${keep} in \`${folder}\`. They do not survive the loss of this machine, so copy them elsewhere.`
+      ? `This hub makes a backup every night, and keeps those of the last ${keep === 1 ? 'day' : `${keep} days`} in \`${folder}\`. They do not survive the loss of this machine, so copy them elsewhere.`
       : 'This hub makes no daily backups. To get them, start it with `--backup-keep 7`.');
     byId('daily-form').hidden = !keep;
     fillTable('daily-backups', backups.map((backup) => ({
