@@ -462,13 +462,20 @@ impl Admin {
         ask!(patient, check_forum, v1::CheckForumRequest { forum_id, repair })
     }
 
-    /// Has each connected peer check its data folder, and reads the archive back. Hubs of release 1.0.0 check no peer.
+    /// Has each connected peer check its data folder, and reads the archive back. A peer that was not checked has no `found`.
     pub async fn check_peers(&self) -> Result<v1::CheckPeersReply, AdminError> {
         let patient = self.waiting(self.within.saturating_add(CHECK_WITHIN));
         let ask = |mut hub: Client, request| async move {
             super::backups::if_known(hub.check_peers(request).await)
         };
-        Ok(patient.ask(v1::CheckPeersRequest {}, ask).await?.unwrap_or_default())
+        if let Some(reply) = patient.ask(v1::CheckPeersRequest {}, ask).await? {
+            return Ok(reply);
+        }
+
+        // A hub of release 1.0.0 checks no peer.
+        let connected = self.peers().await?.into_iter().filter(|peer| peer.connected_to.is_some());
+        let unchecked = connected.map(|peer| v1::PeerCheck { peer_id: peer.peer_id, ..Default::default() });
+        Ok(v1::CheckPeersReply { peers: unchecked.collect() })
     }
 
     /// Checks and repairs the copies of some images and published files. `after` is empty, or `next` of the previous reply.

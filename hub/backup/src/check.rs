@@ -60,6 +60,11 @@ pub struct CheckReport {
     /// Peers whose search index was damaged.
     pub indexes_rebuilt: BTreeSet<u32>,
     pub damaged_folders: Vec<DamagedFolder>,
+    /// The folders of these peers were not checked, because the peers or the hubs are too old for that.
+    pub unchecked_folders: Vec<u32>,
+    /// These peers report damage that they cannot repair. Anybody can claim that, so it is no failure of the check.
+    #[serde(skip)]
+    pub untrusted: BTreeSet<u32>,
     pub files_repaired: u64,
     pub lost_messages: Vec<LostMessages>,
     pub lost_files: Vec<String>,
@@ -128,7 +133,7 @@ impl CheckReport {
 
     fn add_peer(&mut self, check: v1::PeerCheck) {
         self.unfinished_copies += u64::from(check.is_unfinished);
-        let found = check.found.unwrap_or_default();
+        let Some(found) = check.found else { return self.unchecked_folders.push(check.peer_id) };
         let repaired = found.repaired().map(|part| (part, true));
         for (part, repaired) in repaired.chain(found.unrepaired().map(|part| (part, false))) {
             let part = match part {
@@ -155,6 +160,11 @@ impl CheckReport {
         self.lost_files.extend(check.lost);
     }
 
+    /// Returns the parts of peers' folders that are still damaged.
+    pub fn unrepaired_folders(&self) -> impl Iterator<Item = &DamagedFolder> {
+        self.damaged_folders.iter().filter(|damaged| !damaged.repaired)
+    }
+
     /// How many messages and files have no good copy.
     pub fn lost(&self) -> u64 {
         self.lost_messages.iter().map(|lost| lost.count).sum::<u64>() + self.lost_files.len() as u64
@@ -172,7 +182,7 @@ impl CheckReport {
                 "forums that lack records were not checked: see `hubctl forum show f{forum}`"
             ))
         } else if let Some(DamagedFolder { peer, part, .. }) =
-            self.damaged_folders.iter().find(|one| !one.repaired)
+            self.unrepaired_folders().find(|damaged| !self.untrusted.contains(&damaged.peer))
         {
             AdminError::Unequal(format!(
                 "p{peer} could not repair its {part}: keep it running, and read its log"
@@ -182,5 +192,22 @@ impl CheckReport {
         } else {
             return None;
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_folder_without_a_report_does_not_count_as_checked() {
+        let mut report = CheckReport::default();
+        report.add_peer(v1::PeerCheck {
+            peer_id: 1,
+            found: Some(v1::FolderReport::default()),
+            is_unfinished: false,
+        });
+        report.add_peer(v1::PeerCheck { peer_id: 2, found: None, is_unfinished: false });
+        assert_eq!(report.unchecked_folders, [2]);
     }
 }

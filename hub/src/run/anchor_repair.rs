@@ -115,7 +115,10 @@ pub async fn report_losses(health: &Health, dir: &Path) -> std::convert::Infalli
     let mut losses = Losses::load(dir);
     health.note_lost(&losses.forums, &losses.paths);
     health.set_anchor_problem(losses.lacks_settings.then(|| {
-        format!("the anchor's database was damaged, and settings, subscriptions or old messages may be missing: {RECOVER}, and give --accept-loss then")
+        format!(
+            "the anchor's database was damaged, so settings, subscriptions or old messages may be missing. To get them back, {RECOVER}. \
+             If no backup has them, `recover --accept-loss` gives them up"
+        )
     }));
     while losses != Losses::default() {
         sleep(LOSSES_EVERY).await;

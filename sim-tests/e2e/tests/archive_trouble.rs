@@ -293,11 +293,16 @@ async fn a_damaged_archive_and_damaged_keys_are_written_again() -> Result<()> {
     }
 
     // Not even root can replace a folder as if it were a file.
-    let identity = anchor.join("identity.json");
-    fs::remove_file(&identity)?;
-    while fs::create_dir(&identity).is_err() {
-        fs::remove_file(&identity)?;
-    }
+    let block = |file: std::path::PathBuf| -> Result<()> {
+        while fs::create_dir(&file).is_err() {
+            fs::remove_file(&file)?;
+        }
+        Ok(())
+    };
+    block(peer.data_dir().join("signing-key"))?;
+    assert_exit(&hub, "check", 0, "p2 says that it cannot repair its folder").await?;
+    fs::remove_dir(peer.data_dir().join("signing-key"))?;
+    block(anchor.join("identity.json"))?;
     assert_exit(&hub, "check", 1, "p1 could not repair its keys").await?;
     reports(&hub, 5, "p1 cannot repair a file").await;
 

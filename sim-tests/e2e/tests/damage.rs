@@ -65,8 +65,6 @@ async fn heal_standalone(
         history.check_secrets(&hub.url).await?;
         if history.check(&hub.url, Kept::Everything).await.is_ok()
             && hub.hubctl("check").await?.code == Some(0)
-            // A rebuilt database may have all messages, and still lack settings. Only the status knows of that.
-            && !hub.hubctl("status").await?.out.contains("may be missing")
         {
             return history.assert_healed(hub, Kept::Everything).await.map(|()| "healed by itself");
         }

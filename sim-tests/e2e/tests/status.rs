@@ -177,7 +177,13 @@ async fn a_hub_repairs_its_snapshot_and_raises_no_alarm_for_a_short_stall() -> R
     assert!(hub.ended().await?);
     assert!(hub.starts().await?, "{}", hub.log());
     assert_eq!(Person::new(&hub.url, "Ben", 2)?.read("tea").await?.len(), 1);
-    Ok(())
+
+    // The hub writes this note when it has rebuilt its anchor's database from too little.
+    hub.stop().await?;
+    fs::write(hub.data_dir().join("anchor/incomplete"), "settings\n")?;
+    assert!(hub.starts().await?, "{}", hub.log());
+    wait_for_words(&hub, "--accept-loss").await;
+    assert_exit(&hub, "check", 1, "perhaps settings").await
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -6,21 +6,12 @@ use std::{
 };
 
 use loop_admin::AdminError;
-use loop_backup::{NewBackup, Restore, check_with_peers, decrypt, import};
+use loop_backup::{NewBackup, Restore, decrypt, import};
 
 use super::environment::Run;
-use crate::view::{CheckView, progress};
+use crate::view::progress;
 
 impl<I: Read, O: Write, E: Write> Run<I, O, E> {
-    pub(super) async fn check(&mut self) -> Result<(), AdminError> {
-        let copies = check_with_peers(&self.admin, progress::in_items(self.is_watched())).await?;
-        let hubs =
-            progress::awaited("checking the hubs' files", self.is_watched(), self.admin.check_hubs()).await?;
-        let view = CheckView::new(copies, hubs);
-        self.print(&view)?;
-        view.problem().map_or(Ok(()), Err)
-    }
-
     pub(super) async fn backup(&mut self, dir: &Path, without_majority: bool) -> Result<(), AdminError> {
         let progress = progress::in_items(self.is_watched());
         let backup = NewBackup { dir, without_majority, now_ms: self.env.now_ms, progress };

@@ -4,6 +4,7 @@ mod archive;
 mod archive_drill;
 mod archive_reclaim;
 mod backup;
+mod check;
 mod config;
 mod confine;
 mod confirm;

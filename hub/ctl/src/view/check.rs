@@ -16,11 +16,13 @@ pub struct CheckView {
     /// The hubs that have checked their own files.
     hubs: Vec<v1::RunDutyReply>,
     unanswered_hubs: Vec<u64>,
+    /// These sentences of the status say what a rebuilt anchor may lack.
+    anchor_problems: Vec<String>,
 }
 
 impl CheckView {
-    pub fn new(copies: CheckReport, hubs: v1::CheckHubsReply) -> Self {
-        Self { copies, hubs: hubs.hubs, unanswered_hubs: hubs.unanswered }
+    pub fn new(copies: CheckReport, hubs: v1::CheckHubsReply, anchor_problems: Vec<String>) -> Self {
+        Self { copies, hubs: hubs.hubs, unanswered_hubs: hubs.unanswered, anchor_problems }
     }
 
     /// Returns the damage that remains, or what could not be checked.
@@ -30,6 +32,9 @@ impl CheckView {
                 "h{} could not check or repair its files: make a backup before you stop it",
                 damaged.hub
             )));
+        }
+        if let Some(problem) = self.anchor_problems.first() {
+            return Some(AdminError::Unequal(clean(problem)));
         }
         let unanswered = |hub| {
             AdminError::Unfinished(format!("h{hub} did not finish the check of its files: run this again"))
@@ -44,7 +49,10 @@ impl View for CheckView {
         lines.insert(2, format!("hubs       {}", self.hubs.len()));
         let found: Vec<_> = self.hubs.iter().filter(|hub| !hub.error.is_empty()).collect();
         lines.extend(found.iter().map(|hub| format!("found      on h{}: {}", hub.hub, clean(&hub.error))));
-        if self.problem().is_none() {
+        if !self.anchor_problems.is_empty() {
+            lines.push("lost       perhaps settings, subscriptions or old messages of an anchor".to_owned());
+        }
+        if self.problem().is_none() && self.copies.untrusted.is_empty() {
             let CheckReport { bad_copies, indexes_rebuilt, files_repaired, .. } = &self.copies;
             let is_clean = bad_copies.is_empty()
                 && indexes_rebuilt.is_empty()
@@ -68,6 +76,13 @@ fn lines_of(copies: &CheckReport) -> Vec<String> {
     }
     for damaged in &copies.damaged_folders {
         lines.push(format!("found      damage in the {} of p{}", damaged.part, damaged.peer));
+    }
+    for peer in &copies.untrusted {
+        lines.push(format!("unrepaired p{peer} says that it cannot repair its folder; it is not trusted, so the check does not fail for that"));
+    }
+    if !copies.unchecked_folders.is_empty() {
+        let peers = Vec::from_iter(copies.unchecked_folders.iter().map(|peer| format!("p{peer}"))).join(", ");
+        lines.push(format!("unchecked  the folders of {peers}: upgrade all hubs and these peers first"));
     }
     for peer in &copies.indexes_rebuilt {
         lines.push(format!("found      a damaged search index on p{peer}; it is being rebuilt"));
@@ -93,4 +108,33 @@ fn lines_of(copies: &CheckReport) -> Vec<String> {
             .map(|(label, count, what)| format!("{label:<11}{count} {what}")),
     );
     lines
+}
+
+#[cfg(test)]
+mod tests {
+    use loop_backup::DamagedFolder;
+
+    use super::*;
+
+    fn view_of(copies: CheckReport) -> CheckView {
+        CheckView::new(copies, v1::CheckHubsReply::default(), Vec::new())
+    }
+
+    #[test]
+    fn only_a_trusted_peers_word_fails_the_check() {
+        let damaged_folders = vec![DamagedFolder { peer: 2, part: "keys", repaired: false }];
+        let mut view = view_of(CheckReport { damaged_folders, ..CheckReport::default() });
+        assert!(view.problem().is_some());
+
+        view.copies.untrusted.insert(2);
+        assert!(view.problem().is_none());
+        let text = view.text(0);
+        assert!(text.contains("p2 says that it cannot repair") && !text.contains("is repaired"), "{text}");
+    }
+
+    #[test]
+    fn folders_that_were_not_checked_are_named() {
+        let text = view_of(CheckReport { unchecked_folders: vec![1, 3], ..CheckReport::default() }).text(0);
+        assert!(text.contains("unchecked  the folders of p1, p3"), "{text}");
+    }
 }

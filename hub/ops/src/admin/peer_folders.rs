@@ -13,7 +13,7 @@ use loop_proto::{
 };
 use loop_raft_store::machine::HubState;
 use tokio::time::{sleep, timeout};
-use tonic::{Request, Status};
+use tonic::{Code, Request, Response, Status};
 
 use super::{
     archive::recovery_key,
@@ -40,16 +40,15 @@ pub(super) async fn check(
     call: &Request<v1::CheckPeersRequest>,
 ) -> Result<v1::CheckPeersReply, Status> {
     if !cx.raft.is_leader() {
-        // A leader of release 1.0.0 checks no peer.
         let ask = |mut leader: Leader, request| async move {
             match leader.check_peers(request).await {
-                Err(status) if status.code() == tonic::Code::Unimplemented => {
-                    Ok(v1::CheckPeersReply::default().into())
-                }
-                answer => answer,
+                Err(status) if status.code() == Code::Unimplemented => Ok(Response::new(None)),
+                answer => Ok(answer?.map(Some)),
             }
         };
-        return to_leader_within(cx, call, v1::CheckPeersRequest {}, ALL_WITHIN, ask).await;
+        let reply = to_leader_within(cx, call, v1::CheckPeersRequest {}, ALL_WITHIN, ask).await?;
+        // hubctl gets the same answer as if it had asked a leader of release 1.0.0 itself.
+        return reply.ok_or_else(|| Status::unimplemented("the leading hub cannot check the peers' folders"));
     }
     let connected = cx.mesh.presence.everyone().into_iter();
     let checks: Vec<_> = connected.map(|(peer, at)| check_peer(cx, peer, at)).collect();
@@ -57,24 +56,27 @@ pub(super) async fn check(
     Ok(v1::CheckPeersReply { peers })
 }
 
+/// The result has no `found` if the peer is too old to check its folder, and its archive is intact.
 async fn check_peer(cx: &AdminContext, peer: PeerId, at: PeerLocation) -> v1::PeerCheck {
     let mut found = v1::FolderReport::default();
     let bytes = at.status().map_or(0, |status| status.disk_bytes);
     let is_trusted = cx.log.read(|state| state.is_trusted(peer));
     let bound_ms = if is_trusted { TRUSTED_WITHIN_MS } else { UNTRUSTED_WITHIN_MS };
     let within_ms = (WITHIN_MS_MIN + bytes / BYTES_PER_MS).min(bound_ms);
-    let is_folder_done = !at.can(v1::Capability::FolderCheck)
-        || check_folder(cx, peer, at, within_ms, &mut found).await.is_some();
+    let can_check = at.can(v1::Capability::FolderCheck);
+    let is_folder_done = !can_check || check_folder(cx, peer, at, within_ms, &mut found).await.is_some();
     let is_finished = is_folder_done && check_archive(cx, peer, within_ms, &mut found).await.is_some();
     for parts in [&mut found.repaired, &mut found.unrepaired] {
         parts.retain(|part| FolderPart::try_from(*part).is_ok());
         parts.sort_unstable();
         parts.dedup();
     }
-    if found != v1::FolderReport::default() {
+    let is_damaged = found != v1::FolderReport::default();
+    if is_damaged {
         tracing::warn!(%peer, ?found, "a peer's data folder was damaged");
     }
-    v1::PeerCheck { peer_id: peer.get(), found: Some(found), is_unfinished: !is_finished }
+    let found = (can_check || is_damaged).then_some(found);
+    v1::PeerCheck { peer_id: peer.get(), found, is_unfinished: !is_finished }
 }
 
 /// Returns `None` if the peer does not answer, or is not back in time with a new database.

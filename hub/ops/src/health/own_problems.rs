@@ -112,7 +112,8 @@ impl Health {
     fn to_share(&self, pressure: Pressure) -> v1::ShareProblemsRequest {
         let hub_id = self.mesh.group.own_id();
         let presence = &self.mesh.presence;
-        let problems = self.own_problems();
+        let mut problems = self.own_problems();
+        problems.extend(self.anchor_problem());
         let sentences = |urgency| {
             let alike = problems.iter().filter(|problem| problem.urgency() == urgency);
             alike.map(|problem| problem.text.clone()).collect()

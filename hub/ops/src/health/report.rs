@@ -96,7 +96,7 @@ impl Health {
         }
     }
 
-    fn anchor_problem(&self) -> Option<v1::Problem> {
+    pub(super) fn anchor_problem(&self) -> Option<v1::Problem> {
         let text = self.anchor_problem.lock().clone()?;
         Some(Kind::AnchorFailing.problem(text).about(self.config.hub_id))
     }
