@@ -110,7 +110,9 @@ impl Uploads {
             Ok(path) => told(Some(&format!("{}{path}", head.base_url)), "The picture has been uploaded."),
             Err(UploadError::Refused(why)) => told(None, &why),
             // AtomJump's widget shows the reason only if it comes with status 200.
-            Err(error) if error == UploadError::NO_ROOM => told(None, &error.to_string()),
+            Err(error) if [UploadError::NO_ROOM, UploadError::NO_STORAGE].contains(&error) => {
+                told(None, &error.to_string())
+            }
             Err(UploadError::Unserved(error)) => answer::unserved(&error),
         }
     }

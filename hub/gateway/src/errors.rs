@@ -53,6 +53,10 @@ impl CallError {
         "a message and its author's name can have 507 characters until all hubs of this server have been upgraded",
     );
 
+    /// The peers that could store something new are paused, or their disks fail. The status tells the operator which it is.
+    pub const NO_STORAGE: Self =
+        Self::NotNow("this server cannot store anything new at the moment; try again later");
+
     /// Returns one word for programs, as `forum.proto` lists them.
     #[doc(hidden)]
     pub fn reason(&self) -> &'static str {
@@ -143,6 +147,9 @@ impl UploadError {
     pub const NO_ROOM: Self = Self::Unserved(CallError::NotNow(
         "No machine that is connected has room for pictures at the moment: try again later.",
     ));
+
+    /// The picture is good, but every peer that could take it is paused, or cannot write.
+    pub const NO_STORAGE: Self = Self::Unserved(CallError::NO_STORAGE);
 
     /// It is refused for this reason.
     pub fn refused(why: impl Into<String>) -> Self {

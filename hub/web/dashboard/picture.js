@@ -92,7 +92,7 @@ function healthOf(peer, summary) {
   if (!hub.reachable) return { look: 'away', state: 'Lost its hub' };
   if (peer.state === 'draining') return { look: 'limited', state: peer.forums ? 'Draining' : 'Drained' };
   if (peer.state === 'paused') return { look: 'limited', state: 'Paused' };
-  if (peer.is_short_of_disk) return { look: 'limited', state: 'Disk nearly full' };
+  if (peer.is_short_of_disk) return { look: 'limited', state: 'Disk full or failing' };
   return { look: 'well', state: 'Connected' };
 }
 

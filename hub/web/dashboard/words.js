@@ -103,7 +103,7 @@ export function peerStatus(peer) {
   if (peer.connected_to_hub === null) {
     return { text: 'Away', note: `for ${duration(peer.away_ms ?? 0)}`, tone: peer.forums ? 'warn' : 'idle' };
   }
-  if (peer.is_short_of_disk) return { text: 'Disk nearly full', note: 'It gets no more forums.', tone: 'bad' };
+  if (peer.is_short_of_disk) return { text: 'Disk full or failing', note: 'It gets no more forums.', tone: 'bad' };
 
   const note = `at hub ${peer.connected_to_hub}${peer.proven ? '' : ', on probation'}`;
   if (peer.state === 'draining' && !peer.forums) return { text: 'Drained', note, tone: 'idle' };

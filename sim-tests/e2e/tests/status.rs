@@ -41,6 +41,14 @@ async fn wait_for_words(hub: &Installation, words: &str) {
     .await;
 }
 
+/// Checks that an image is refused, and that its sender is not told of a lack of disk space.
+async fn assert_image_finds_no_storage(hub: &Installation) -> Result<()> {
+    let sender = Person::new(&hub.url, "Ann", 3)?;
+    let answer = sender.api_with("POST images", &[("content-type", "image/png")], noise(2)?).await?;
+    ensure!(answer.status == 503 && answer.body.contains("cannot store anything new"), "{}", answer.body);
+    Ok(())
+}
+
 async fn post(hub: &Installation, visitor: u16, forum: &str) -> Result<u16> {
     let message = json!({"forum": forum, "name": "Ann", "text": "Are you open?"});
     Ok(Person::new(&hub.url, "Ann", visitor)?.api("POST messages", message).await?.status)
@@ -70,6 +78,7 @@ async fn an_order_that_makes_requests_fail_is_warned_of_and_status_names_them() 
     .await?;
     assert_eq!((post(&hub, 3, &desk).await?, post(&hub, 3, "tea").await?), (503, 201));
     assert!(upload(&hub.url, &Person::new(&hub.url, "Ann", 3)?.session, &noise(1)?).await.is_err());
+    assert_image_finds_no_storage(&hub).await?;
     assert_exit(
         &hub,
         "status",
@@ -212,6 +221,10 @@ async fn status_says_when_writes_fail_on_a_disk_with_free_bytes() -> Result<()> 
     says("snapshots fail").await;
     says("cannot write to its data folder").await;
     assert_exit(&hub, "status", 5, "images").await?;
+    assert_image_finds_no_storage(&hub).await?;
+    let message = json!({"forum": "tea", "name": "Ann", "text": "Are you open?"});
+    let answer = Person::new(&hub.url, "Ann", 3)?.api("POST messages", message).await?;
+    assert!(answer.status == 503 && answer.body.contains("cannot store anything new"), "{}", answer.body);
 
     for folder in &folders {
         fs::remove_file(folder)?;

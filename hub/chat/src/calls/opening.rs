@@ -136,11 +136,7 @@ impl Calls {
             let was_confined = is_confined();
             let replicas = self.placement.choose_by(was_confined, deadline).await;
             if replicas.is_empty() {
-                return Err(if self.placement.lacks_disk(was_confined) {
-                    CallError::DiskFull
-                } else {
-                    CallError::NoPeer
-                });
+                return Err(self.placement.refusal(was_confined));
             }
             let open = v1::OpenForum {
                 key: key.0.to_vec().into(),

@@ -118,7 +118,8 @@ impl Uploads {
         let (with_small, with_large) =
             timeout_at(deadline, handed_out).await.map_err(|_| CallError::Timeout)?;
         if with_small.is_empty() || with_large.is_empty() {
-            return Err(UploadError::NO_ROOM);
+            let is_stopped = self.content.is_storage_of_images_stopped();
+            return Err(if is_stopped { UploadError::NO_STORAGE } else { UploadError::NO_ROOM });
         }
         let stored = self.log.propose(
             v1::StoreUpload {

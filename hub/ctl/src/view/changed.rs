@@ -294,7 +294,7 @@ fn resumed(info: &v1::PeerInfo) -> &'static str {
     } else if info.connected_to.is_none() {
         "it is not connected, and takes forums when it is"
     } else if info.disk_short {
-        "its disk is nearly full, and it takes forums when there is room"
+        "its disk is nearly full or refuses writes, and it takes forums when that has ended"
     } else {
         "it takes forums"
     }

@@ -132,12 +132,13 @@ impl PeerView {
         Some(format!("p{peer} {name}{owner} was suspended {times}, last for {breach}"))
     }
 
-    /// That it gets nothing more, if its disk is nearly full.
+    /// That it gets nothing more, if its disk is nearly full or refuses writes.
     fn lacks_disk(&self) -> Option<String> {
         self.is_short_of_disk.then(|| {
             let (peer, name, left) = (self.peer, &self.name, size(self.free_bytes.unwrap_or(0)));
             format!(
-                "p{peer} {name} has {left} of its disk left: no more forums and files before there is more"
+                "p{peer} {name} gets no more forums and files: its disk, with {left} left, is nearly full or refuses writes. \
+                 `hubctl status` reports a disk that refuses writes"
             )
         })
     }
@@ -264,7 +265,10 @@ mod tests {
             ..Default::default()
         };
         let text = PeersView::from(vec![full]).text(0);
-        assert!(text.contains("p3 attic has 3.0 MiB of its disk left: no more forums"), "{text}");
+        assert!(
+            text.contains("p3 attic gets no more forums and files: its disk, with 3.0 MiB left"),
+            "{text}"
+        );
     }
 
     #[test]

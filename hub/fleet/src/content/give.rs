@@ -213,6 +213,17 @@ impl Content {
         self.mesh.presence.look_by(deadline, || self.has_peers()).await
     }
 
+    /// Returns whether each connected peer that may get a new image is paused or cannot write, so that more room would not help.
+    pub fn is_storage_of_images_stopped(&self) -> bool {
+        let connected = self.mesh.presence.everyone();
+        self.log.read(|state| {
+            let is_restricted = needs_trusted_peer(state, UNNAMED_PATH);
+            let writing = connected.iter().filter(|(_, at)| !at.has_failing_disk());
+            let mut peers = writing.filter_map(|(peer, _)| state.peer(*peer));
+            !peers.any(|peer| peer.state != PeerState::Paused && (peer.is_trusted() || !is_restricted))
+        })
+    }
+
     /// Peers that may be asked to keep the file of this path and size.
     fn candidates(&self, path: &str, size: u64) -> Vec<Candidate> {
         self.log.read(|state| self.candidates_in(state, path, size))

@@ -44,6 +44,11 @@ pub enum PeerLocation {
 }
 
 impl PeerLocation {
+    /// Returns whether the peer reports that writes to its folder fail.
+    pub fn has_failing_disk(&self) -> bool {
+        self.status().is_some_and(|status| status.write_errno != 0)
+    }
+
     /// Unanswered reads, weighted by how long one takes: the smaller, the sooner it will answer.
     pub fn load(&self) -> u64 {
         let (executing, latency_us, distance) = match self {

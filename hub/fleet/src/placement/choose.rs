@@ -4,6 +4,7 @@ use std::{cmp::Reverse, collections::BTreeMap, sync::Arc, time::Duration};
 
 use loop_atomjump::Fallback;
 use loop_hub_consensus::log::AgreedLog;
+use loop_hub_gateway::CallError;
 use loop_net::live::Live;
 use loop_proto::ids::{ForumId, PeerId};
 use loop_raft_store::machine::{Holdings, HubState, Peer, PeerState};
@@ -170,10 +171,18 @@ impl Placement {
         })
     }
 
-    /// Whether a connected peer that may hold a new forum has no disk space for one.
-    pub fn lacks_disk(&self, is_confined: bool) -> bool {
-        let may_hold = |peer| !is_confined || self.log.read(|state| state.is_trusted(peer));
-        self.presence.everyone().iter().any(|(peer, at)| !PeerLoad::told(at).has_disk() && may_hold(*peer))
+    /// Returns what a visitor is told when no peer takes a new forum.
+    pub fn refusal(&self, is_confined: bool) -> CallError {
+        let may_hold = |peer: &Peer| peer.state != PeerState::Paused && (peer.is_trusted() || !is_confined);
+        let mut connected = self.presence.everyone();
+        self.log.read(|state| connected.retain(|(peer, _)| state.peer(*peer).is_some_and(may_hold)));
+        if connected.iter().any(|(_, at)| at.has_failing_disk()) {
+            CallError::NO_STORAGE
+        } else if connected.iter().any(|(_, at)| !PeerLoad::told(at).has_disk()) {
+            CallError::DiskFull
+        } else {
+            CallError::NoPeer
+        }
     }
 
     /// Whether all peers of a forum are away: the log has them so, and none has connected since.
