@@ -17,6 +17,7 @@ use loop_hub_consensus::{
     membership::Folder,
     raft::{OWN_FILES, RaftFiles},
 };
+use loop_hub_ops::health::{Health, WRITTEN_AGAIN};
 use loop_hub_recovery::log_check::LogCheck;
 use loop_proto::problems::Urgency;
 use loop_raft_store::log_store::{Sink, check::CopyReader};
@@ -47,6 +48,7 @@ pub struct OwnFiles {
     small_files: Arc<SmallFiles>,
     papers: Arc<DevicePapers>,
     log: AgreedLog,
+    health: Arc<Health>,
     sink: Sink,
     is_repairing: AtomicBool,
 }
@@ -69,7 +71,7 @@ impl Findings {
                     file = name,
                     "a file of this hub was damaged, and has been written again from memory: check the disk"
                 );
-                self.repaired.push(format!("the {name} was damaged, and has been written again"));
+                self.repaired.push(format!("the {name} {WRITTEN_AGAIN}"));
             }
             Err(error) => self.fail(unrepaired(name, &error.to_string())),
         }
@@ -117,6 +119,7 @@ impl OwnFiles {
             small_files: Arc::new(small_files),
             papers: hub.device_papers.clone(),
             log: hub.log.clone(),
+            health: hub.health.clone(),
             sink: hub.env.sink(),
             is_repairing: AtomicBool::new(false),
         })
@@ -153,6 +156,7 @@ impl OwnFiles {
         }
         let mut was_damaged = false;
         loop {
+            self.report_undone_edits().await;
             sleep(GLANCE_EVERY).await;
             let mut is_damaged = self.shows_damage().await;
             // The duty itself repeats a repair that has failed.
@@ -161,6 +165,13 @@ impl OwnFiles {
                     self.log.duties().run_now(OWN_FILES.name).await.is_some_and(|pass| pass.is_failing);
             }
             was_damaged = is_damaged;
+        }
+    }
+
+    async fn report_undone_edits(&self) {
+        let small_files = self.small_files.clone();
+        if let Ok(note) = self.sink.run(move || small_files.note_on_undone()).await {
+            self.health.set_note_on_undone_edits(note);
         }
     }
 
@@ -177,6 +188,7 @@ impl OwnFiles {
         self.mend_small_files(&mut findings).await;
         self.mend_snapshot_and_log(&mut findings).await;
         if self.sink == Sink::Thread {
+            self.report_undone_edits().await;
             findings.note_optional("list of devices' papers", self.papers.mend().await);
         }
 

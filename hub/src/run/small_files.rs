@@ -1,6 +1,9 @@
 //! The small files of the data folder, such as the secrets and ACME's certificate. A running hub has all their bytes in memory.
 
-use std::{fs, io, path::Path};
+use std::{
+    fs, io,
+    path::{Path, PathBuf},
+};
 
 use loop_hub_ops::acme::{ACCOUNT_KEY, ISSUER_FILE};
 use loop_net::private_file::{self, KeptFile};
@@ -25,6 +28,9 @@ const NAMES: [&str; 8] = [
 
 /// An operator deletes these to get a new ACME account, or to replace a key that has leaked. The hub then makes new ones.
 const KEYS: [&str; 2] = [ACCOUNT_KEY, "privkey.pem"];
+
+/// A version of the group file that the hub has undone is kept under this name, followed by a number and `.toml`.
+const UNDONE: &str = "group.undone-";
 
 /// The small files of one hub.
 #[derive(Default)]
@@ -52,6 +58,20 @@ impl SmallFiles {
         let damaged = self.0.iter().filter(|file| is_damaged(file));
         damaged.map(|file| (name_of(file.path()), rewrite(file))).collect()
     }
+
+    /// Returns a sentence for the status while a version of the group file that the hub has undone is kept.
+    pub fn note_on_undone(&self) -> Option<String> {
+        let group_file = self.0.iter().map(KeptFile::path).find(|path| path.ends_with(GROUP_FILE))?;
+        let undone = Vec::from_iter(undone_versions(group_file).iter().map(|path| name_of(path)));
+        (!undone.is_empty()).then(|| {
+            format!(
+                "this hub has undone a change of {} that looked like damage, and has kept the changed file beside it, as {}. If that was \
+                 your edit, stop the hub, and make it again. Then delete what was kept, because it has secrets",
+                group_file.display(),
+                undone.join(", ")
+            )
+        })
+    }
 }
 
 fn is_damaged(file: &KeptFile) -> bool {
@@ -76,9 +96,31 @@ fn rewrite(file: &KeptFile) -> io::Result<()> {
     if file.path().ends_with(GROUP_FILE)
         && let Ok(found) = fs::read(file.path())
     {
-        private_file::replace(&file.path().with_extension("toml.damaged"), &found)?;
+        keep_undone(file.path(), &found)?;
     }
     file.rewrite()
+}
+
+/// Saves a version of the group file beside it, without replacing an earlier one.
+fn keep_undone(group_file: &Path, found: &[u8]) -> io::Result<()> {
+    let is_kept =
+        undone_versions(group_file).iter().any(|path| fs::read(path).is_ok_and(|kept| kept == found));
+    if is_kept || found.is_empty() {
+        return Ok(());
+    }
+    let mut paths = (1..=u32::MAX).map(|number| group_file.with_file_name(format!("{UNDONE}{number}.toml")));
+    let path = paths.find(|path| !path.exists()).ok_or_else(|| io::Error::other("no file name is free"))?;
+    private_file::replace(&path, found)?;
+    tracing::warn!(kept = %path.display(), "a change of {GROUP_FILE} looks like damage, and is undone: stop the hub before you edit it");
+    Ok(())
+}
+
+fn undone_versions(group_file: &Path) -> Vec<PathBuf> {
+    let entries = fs::read_dir(group_file.with_file_name(".")).into_iter().flatten().flatten();
+    let mut paths =
+        Vec::from_iter(entries.map(|entry| entry.path()).filter(|path| name_of(path).starts_with(UNDONE)));
+    paths.sort();
+    paths
 }
 
 fn name_of(path: &Path) -> String {
@@ -102,6 +144,28 @@ mod tests {
         ] {
             assert_eq!(is_edit(former.as_bytes(), found.as_bytes()), expected, "{found}");
         }
+    }
+
+    #[test]
+    fn each_undone_edit_is_kept_and_named_until_it_is_deleted() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join(GROUP_FILE);
+        fs::write(&path, "min-free-mib = 1\n").unwrap();
+        let files = SmallFiles(vec![KeptFile::new(path.clone())]);
+        for edit in ["min-free-mib = 2\n", "min-free-mib = 3\n", "min-free-mib = 2\n"] {
+            fs::write(&path, edit).unwrap();
+            files.mend();
+        }
+        let note = files.note_on_undone().unwrap();
+        assert!(note.contains("as group.undone-1.toml, group.undone-2.toml. "), "{note}");
+
+        for (name, edit) in
+            [("group.undone-1.toml", "min-free-mib = 2\n"), ("group.undone-2.toml", "min-free-mib = 3\n")]
+        {
+            assert_eq!(fs::read_to_string(folder.path().join(name)).unwrap(), edit);
+            fs::remove_file(folder.path().join(name)).unwrap();
+        }
+        assert_eq!(files.note_on_undone(), None);
     }
 
     #[test]

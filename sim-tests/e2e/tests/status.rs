@@ -162,6 +162,7 @@ async fn a_hub_repairs_its_snapshot_and_raises_no_alarm_for_a_short_stall() -> R
     assert_exit(&hub, "check", 0, "All damage that was found is repaired").await?;
     assert_exit(&hub, "check", 0, "No damage was found").await?;
     assert_exit(&hub, "duties", 0, "hub-files on h1:").await?;
+    assert_exit(&hub, "status", 0, "h1 repaired its files").await?;
 
     // A snapshot that cannot be written must not end the hub, whose memory has the only good state.
     let folder = hub.data_dir().join("snapshots");

@@ -26,6 +26,7 @@ mod problems;
 mod progress;
 mod refused;
 mod reminders;
+mod repaired_files;
 mod replication;
 mod report;
 mod scrubs;
@@ -37,5 +38,6 @@ mod watch;
 pub(crate) use backups::DRILL;
 #[doc(hidden)]
 pub use findings::Report;
+pub use repaired_files::WRITTEN_AGAIN;
 pub use seen::{Beside, Health};
 pub use watch::{PAUSE_FACTOR as WALK_PAUSE_FACTOR, PORTION as WALK_PORTION};

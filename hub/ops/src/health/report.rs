@@ -75,6 +75,7 @@ impl Health {
         self.add_refused(&mut report);
         report.add(self.damaged_peer_folders());
         self.add_problems_of_each_hub(&mut report);
+        self.add_repaired_files(&mut report);
 
         let report = report.finish();
         gauges::set_problems(&report.diagnosis, &mut self.gauged_kinds.lock());

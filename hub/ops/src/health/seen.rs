@@ -65,6 +65,7 @@ pub struct Health {
     pub(crate) archive: ArchiveProgress,
     /// What is wrong with this hub's anchor.
     pub(super) anchor_problem: Mutex<Option<String>>,
+    pub(super) undone_edits: Mutex<Option<String>>,
     pub(super) memory: OnceLock<Memory>,
     pub(super) memory_meter: OnceLock<Arc<MemoryMeter>>,
     /// What this hub has refused lately for lack of resources.
@@ -136,6 +137,7 @@ impl Health {
             damage,
             archive: ArchiveProgress::default(),
             anchor_problem: Mutex::default(),
+            undone_edits: Mutex::default(),
             memory: OnceLock::new(),
             memory_meter: OnceLock::new(),
             overload: Mutex::default(),

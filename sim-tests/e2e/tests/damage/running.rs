@@ -306,5 +306,10 @@ async fn a_hub_mends_its_log_and_secrets_on_a_check_by_itself_and_before_a_stop(
     ensure!(hub.starts().await?, "{}", hub.log());
     assert_eq!(writer.read(FORUM).await?.len(), 3);
     assert_eq!(fs::read(dir.join("group.toml"))?, secrets);
-    Ok(())
+    retry(async || {
+        let status = hub.hubctl("status").await?;
+        ensure!(status.out.contains("group.undone-1.toml"), "{status:?}");
+        Ok(())
+    })
+    .await
 }
