@@ -6,6 +6,7 @@ pub mod config;
 pub mod contribution;
 mod doctor;
 mod error;
+pub mod folder_size;
 mod hubs_key;
 pub mod identity;
 pub mod image;

@@ -11,6 +11,7 @@ use std::{
 
 use futures::future::BoxFuture;
 use loop_net::disk;
+use loop_peer::folder_size::bytes_in;
 use loop_raft_store::log_store::check::CopyReader;
 use rustix::process::Signal;
 use tokio::{process::Command, task::spawn_blocking, time::timeout};
@@ -109,13 +110,4 @@ fn remove(copy: &Path) {
     if let Some(error) = fs::remove_dir_all(copy).err().filter(|error| error.kind() != ErrorKind::NotFound) {
         tracing::warn!(%error, folder = %copy.display(), "cannot delete a copy of the Raft log");
     }
-}
-
-/// Returns the size of all files in and below a folder.
-fn bytes_in(dir: &Path) -> u64 {
-    let size = |item: fs::DirEntry| match item.metadata() {
-        Ok(metadata) if metadata.is_dir() => bytes_in(&item.path()),
-        metadata => metadata.map_or(0, |metadata| metadata.len()),
-    };
-    fs::read_dir(dir).into_iter().flatten().flatten().map(size).sum()
 }

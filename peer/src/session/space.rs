@@ -1,7 +1,6 @@
 //! What the data folder takes, what is left of its limit and of the disk, and whether that is too little for more forums and files.
 
 use std::{
-    fs,
     path::{Path, PathBuf},
     sync::{
         Arc,
@@ -19,6 +18,7 @@ use super::content::Content;
 use crate::{
     backend::Backend,
     config::Config,
+    folder_size::{bytes_of, entries},
     io::{Blocking, DiskSpace, Io, LookAtDisk},
     limits::Limits,
 };
@@ -199,21 +199,9 @@ fn other_bytes(folder: &Path) -> u64 {
     others.map(|entry| bytes_of(&entry)).filter(|bytes| *bytes >= COUNTED_FROM).sum()
 }
 
-/// Follows no links.
-fn bytes_of(entry: &fs::DirEntry) -> u64 {
-    match entry.metadata() {
-        Ok(meta) if meta.is_dir() => entries(&entry.path()).map(|entry| bytes_of(&entry)).sum(),
-        meta => meta.map_or(0, |meta| meta.len()),
-    }
-}
-
-fn entries(folder: &Path) -> impl Iterator<Item = fs::DirEntry> + use<> {
-    fs::read_dir(folder).into_iter().flatten().flatten()
-}
-
 #[cfg(test)]
 mod tests {
-    use std::{path::Path, sync::atomic::AtomicU64};
+    use std::{fs, path::Path, sync::atomic::AtomicU64};
 
     use super::*;
     use crate::{
