@@ -47,12 +47,14 @@ impl LinkKeeper {
         let mut running: BTreeMap<u64, JoinHandle<()>> = BTreeMap::new();
         while !self.shutdown.is_cancelled() {
             let others: Vec<u64> = self.mesh.group.others().iter().map(|node| node.node_id).collect();
-            running.retain(|id, task| {
-                if !others.contains(id) {
-                    task.abort();
-                }
-                others.contains(id)
-            });
+            let (staying, removed) = running.into_iter().partition(|(id, _)| others.contains(id));
+            running = staying;
+            for (id, task) in removed {
+                task.abort();
+                // The end of a link notes once more what the hub has missed.
+                let _ = task.await;
+                self.mesh.realtime.forget_hub(id);
+            }
             for id in others {
                 let ended = running.get(&id).is_none_or(JoinHandle::is_finished);
                 if ended {

@@ -35,6 +35,12 @@ impl Missed {
         self.unheard.remove(&hub);
     }
 
+    /// Forgets a hub that has left the group.
+    pub fn forget(&mut self, hub: u64) {
+        self.unheard.remove(&hub);
+        self.names.remove(&hub);
+    }
+
     /// Notes a client's message between these users, for each hub that is unheard.
     pub fn note_message(&mut self, users: [&UserName; 2]) {
         for hub in &self.unheard {
@@ -66,6 +72,17 @@ fn add(all: &mut BTreeMap<u64, Names>, hub: u64, users: impl IntoIterator<Item =
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn nothing_is_kept_for_a_hub_that_has_left() {
+        let anna = UserName::new("Anna").unwrap();
+        let mut missed = Missed::default();
+        missed.unlinked(2);
+        missed.note_message([&anna, &anna]);
+        missed.forget(2);
+        missed.note_message([&anna, &anna]);
+        assert_eq!(missed.take(2), None);
+    }
 
     #[test]
     fn too_many_names_stand_for_everybody() {

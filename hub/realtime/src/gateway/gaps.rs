@@ -23,6 +23,14 @@ impl Realtime {
         }
     }
 
+    /// Forgets what a hub has missed, because it has left the group.
+    pub fn forget_hub(&self, hub: u64) {
+        let mut state = self.state.lock();
+        for roster in ROSTERS {
+            state.missed[roster as usize].forget(hub);
+        }
+    }
+
     /// Deals with the messages that a broken link may have lost, in either direction.
     ///
     /// Where a user has a client on another hub too, senders are told of no failure.
