@@ -54,8 +54,7 @@ impl CallError {
     );
 
     /// The peers that could store something new are paused, or their disks fail. The status tells the operator which it is.
-    pub const NO_STORAGE: Self =
-        Self::NotNow("this server cannot store anything new at the moment; try again later");
+    pub const NO_STORAGE: Self = Self::NotNow("this server cannot store this at the moment; try again later");
 
     /// Returns one word for programs, as `forum.proto` lists them.
     #[doc(hidden)]

@@ -45,7 +45,7 @@ async fn wait_for_words(hub: &Installation, words: &str) {
 async fn assert_image_finds_no_storage(hub: &Installation) -> Result<()> {
     let sender = Person::new(&hub.url, "Ann", 3)?;
     let answer = sender.api_with("POST images", &[("content-type", "image/png")], noise(2)?).await?;
-    ensure!(answer.status == 503 && answer.body.contains("cannot store anything new"), "{}", answer.body);
+    ensure!(answer.status == 503 && answer.body.contains("cannot store this"), "{}", answer.body);
     Ok(())
 }
 
@@ -225,7 +225,7 @@ async fn status_says_when_writes_fail_on_a_disk_with_free_bytes() -> Result<()> 
     assert_image_finds_no_storage(&hub).await?;
     let message = json!({"forum": "tea", "name": "Ann", "text": "Are you open?"});
     let answer = Person::new(&hub.url, "Ann", 3)?.api("POST messages", message).await?;
-    assert!(answer.status == 503 && answer.body.contains("cannot store anything new"), "{}", answer.body);
+    assert!(answer.status == 503 && answer.body.contains("cannot store this"), "{}", answer.body);
 
     for folder in &folders {
         fs::remove_file(folder)?;

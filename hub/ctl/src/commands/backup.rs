@@ -1,4 +1,4 @@
-//! `hubctl check`, `backup`, `restore`, `import` and `decrypt`: each runs a job of `loop-backup`, and prints its report.
+//! `hubctl backup`, `restore`, `import` and `decrypt`: each runs a job of `loop-backup`, and prints its report.
 
 use std::{
     io::{Read, Write},
