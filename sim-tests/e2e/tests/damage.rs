@@ -63,17 +63,21 @@ async fn heal_standalone(
     let doctor = hub.run("doctor").await?;
     let complaint = if hub.starts().await? {
         history.check_secrets(&hub.url).await?;
-        if history.check(&hub.url, Kept::Everything).await.is_ok()
-            && hub.hubctl("check").await?.code == Some(0)
-        {
-            return history.assert_healed(hub, Kept::Everything).await.map(|()| "healed by itself");
-        }
-        let status = eventually("a status that reports it", PATIENCE, || async {
+        // A read that meets a damaged message has it repaired some seconds later, so both outcomes are waited for.
+        let status = eventually("a repair, or a status that reports the damage", PATIENCE, || async {
+            if history.check(&hub.url, Kept::Everything).await.is_ok()
+                && hub.hubctl("check").await?.code == Some(0)
+            {
+                return Ok(None);
+            }
             let status = hub.hubctl("status").await?;
             ensure!(status.code == Some(5) && status.out.contains("damaged"), "{status:?}");
-            Ok(status.out)
+            Ok(Some(status.out))
         })
         .await;
+        let Some(status) = status else {
+            return history.assert_healed(hub, Kept::Everything).await.map(|()| "healed by itself");
+        };
         hub.kill().await?;
         status
     } else {
