@@ -107,7 +107,13 @@ async fn the_cost_of_a_loss_leaves_out_copies_that_would_not_survive_it() -> Res
     post(&hub, 1, "tea").await?;
     let volunteer = hub.add_volunteer("attic").await?;
     wait_for_confirmed_copies(&hub, 2).await;
-    assert!(!health(&hub).await?["cost_of_loss"].to_string().contains("everything"));
+    // The status counts a copy only after its next walk over the forums.
+    eventually("a status that counts the volunteer's copy", PATIENCE, || async {
+        let cost = health(&hub).await?["cost_of_loss"].to_string();
+        ensure!(!cost.contains("everything"), "{cost}");
+        Ok(())
+    })
+    .await;
 
     // The peer runs on, and cannot write its database anywhere.
     fs::remove_dir_all(volunteer.data_dir())?;
