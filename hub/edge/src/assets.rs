@@ -103,11 +103,11 @@ type Assets = BTreeMap<&'static str, Asset>;
 
 static USUAL: LazyLock<Assets> = LazyLock::new(|| {
     let made = [
-        (CHAT_SCRIPT, linker::link(MODULES, &["chat/unshared.js", "chat/main.js"])),
+        (CHAT_SCRIPT, linker::link_restartable(MODULES, &["chat/unshared.js", "chat/main.js"])),
         (CHAT_STYLE, linker::compact_style(&STYLES.concat())),
         ("/embed.js", widget()),
         (SHARING_SCRIPT, format!("(()=>{{{}}})();\n", linker::link(MODULES, &["assist/unshared.js"]))),
-        ("/front/sites.js", linker::link(MODULES, &["sites/main.js"])),
+        ("/front/sites.js", linker::link_restartable(MODULES, &["sites/main.js"])),
         // A service worker's scope is within the folder of its script.
         ("/sites-worker.js", linker::link(MODULES, &["sites/app/worker.js"])),
         ("/front/sites.css", OWNERS_STYLES.concat()),
@@ -119,7 +119,8 @@ static USUAL: LazyLock<Assets> = LazyLock::new(|| {
 static ASSISTED: LazyLock<Assets> = LazyLock::new(|| {
     let chat = (
         CHAT_SCRIPT,
-        linker::link(MODULES, &["chat/sharing.js", "chat/view/consent.js", "chat/main.js"]).into(),
+        linker::link_restartable(MODULES, &["chat/sharing.js", "chat/view/consent.js", "chat/main.js"])
+            .into(),
     );
     let made =
         [chat, (SHARING_SCRIPT, sharing_script().into()), ("/assist/client.js", sharing_client().into())];

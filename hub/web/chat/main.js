@@ -8,6 +8,7 @@ import { failover } from './state/failover.js';
 import { feed } from './state/feed.js';
 import { connectWidget } from './state/host.js';
 import { ownFrame } from './state/inbox.js';
+import { listen } from './state/lifetime.js';
 import { outbox } from './state/outbox.js';
 import { fetchTitle, page, tellParent, text } from './state/page.js';
 import { followTokens, renewForBadge } from './state/renewal.js';
@@ -38,7 +39,7 @@ import { showTeaser } from './view/teaser.js';
 const isBusy = () => attachments.isBusy() || retried.size > 0 || hasUnstoredMessage();
 
 function guardUnsent() {
-  window.addEventListener('beforeunload', (event) => isBusy() && !failover.hasLeft && event.preventDefault());
+  listen(window, 'beforeunload', (event) => isBusy() && !failover.hasLeft && event.preventDefault());
   if (ownFrame?.envelope) {
     ownFrame.chat = { isBusy, hasUnstoredMessage, packPictures: attachments.pack };
   } else if (page.options.has('widget')) {
@@ -105,8 +106,8 @@ async function start() {
     hasWritten = true;
   });
   // A page that the browser has kept for its back button has closed its stream.
-  window.addEventListener('pageshow', ({ persisted }) => persisted && feed.read());
-  window.addEventListener('pagehide', () => {
+  listen(window, 'pageshow', ({ persisted }) => persisted && feed.read());
+  listen(window, 'pagehide', () => {
     stream.close();
     composer.save();
     outbox.leave();

@@ -8,6 +8,7 @@ import { hashOf, randomName } from '../assist/hash.js';
 import { PATIENCE_MS, pause } from '../assist/patience.js';
 import { apiUrl, get, received, session } from './state/api.js';
 import { consent } from './state/consent.js';
+import { later } from './state/lifetime.js';
 import { page, withoutFolder } from './state/page.js';
 import { store } from './state/storage.js';
 import { byId, h } from './view/dom.js';
@@ -163,7 +164,7 @@ const namesOf = async (paths) => await askNames(paths) ?? {};
 
 /** Stops keeping and offering pictures that have been deleted. */
 async function revalidate() {
-  setTimeout(revalidate, REVALIDATE_MS);
+  later(revalidate, REVALIDATE_MS);
   const asked = [...named].slice(0, NAMED_MAX);
   const existing = client && asked.length && await askNames(asked.map(([path]) => path));
   if (existing) {
@@ -178,7 +179,7 @@ async function revalidate() {
 async function sweep() {
   await new Promise((resolve) => {
     received.on((value) => value?.messages && resolve(undefined));
-    setTimeout(resolve, REVALIDATE_MS);
+    later(resolve, REVALIDATE_MS);
   });
   const namesOfKept = async (/** @type {string[]} */ paths) => {
     const unknown = paths.filter((path) => !named.has(path));
@@ -194,7 +195,7 @@ async function sweep() {
 async function nameWaiting(views) {
   const asked = unnamed.splice(0, NAMED_MAX);
   if (unnamed.length) {
-    setTimeout(nameWaiting, 0, views);
+    later(nameWaiting, 0, views);
   }
   const paths = new Set(asked.map(({ url }) => pathOf(url)).filter((path) => !named.has(path)));
   remember(paths.size ? await namesOf([...paths]) : {});
@@ -218,7 +219,7 @@ const pageOf = (query, known) => ({ ...known, url: new URL(apiUrl('search', quer
 
 function install() {
   const views = ['scroller', 'search'].map(byId).map((root) => ({ root, observer: new IntersectionObserver(approach, { root, rootMargin: NEAR }) }));
-  setTimeout(revalidate, REVALIDATE_MS);
+  later(revalidate, REVALIDATE_MS);
   received.on(rememberImages);
   consent.changed.on(followConsent);
 
@@ -227,7 +228,7 @@ function install() {
     if (!consent.isGiven()) {
       fromHub.showPicture(image, url);
     } else if (unnamed.push({ image, url }) === 1) {
-      setTimeout(nameWaiting, 0, views);
+      later(nameWaiting, 0, views);
     }
   };
   media.search = async (query, known) => {

@@ -19,6 +19,14 @@ pub fn link(modules: &[(&str, &str)], entries: &[&str]) -> String {
     linker.script
 }
 
+/// Links a page that can evaluate all its modules again.
+///
+/// A module does that with `import.meta.restart(kept)`. The new modules find that argument in `import.meta.kept`.
+pub fn link_restartable(modules: &[(&str, &str)], entries: &[&str]) -> String {
+    let script = link(modules, entries).replace("import.meta", "$meta");
+    format!("(function $run(kept){{let $meta={{kept,restart:$run}};\n{script}}})();\n")
+}
+
 /// Drops a style sheet's comments, and the white space around its punctuation. No string in it may contain such punctuation.
 pub fn compact_style(source: &str) -> String {
     let spaced = [" {", "{ ", " }", "} ", "; ", ": ", ", "];

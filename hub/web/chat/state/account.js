@@ -5,6 +5,7 @@ import { cleanName, handleOf, isMadeUp } from '../core/people.js';
 import { Signal } from '../core/signal.js';
 import { get, identity, keepVisitor, post, refusalOf, session, setCookie, signedInSite } from './api.js';
 import { feed, timeline } from './feed.js';
+import { listen, sleep } from './lifetime.js';
 import { field, page, text } from './page.js';
 import { site } from './site.js';
 import { forgetPerson, store } from './storage.js';
@@ -81,7 +82,7 @@ export const account = {
       if (value) {
         return Number(value.user) === before ? undefined : account.forget();
       }
-      await new Promise((resolve) => { setTimeout(resolve, CHECK_AGAIN_MS); });
+      await sleep(CHECK_AGAIN_MS);
     }
   },
 
@@ -219,5 +220,5 @@ export const account = {
 
 feed.changed.on(() => { shownName = timeline.messages.findLast(account.wrote)?.author.shown ?? ''; });
 // Another page of this browser has logged in or out.
-window.addEventListener('storage', ({ key }) => key === 'loop-chat/user' && store.get('user')?.[0] === session() && account.refresh());
-document.addEventListener('visibilitychange', () => document.visibilityState === 'visible' && account.standing?.email && account.refresh());
+listen(window, 'storage', ({ key }) => key === 'loop-chat/user' && store.get('user')?.[0] === session() && account.refresh());
+listen(document, 'visibilitychange', () => document.visibilityState === 'visible' && account.standing?.email && account.refresh());

@@ -2,6 +2,7 @@
 
 import { Signal } from '../core/signal.js';
 import { shortened } from '../core/text.js';
+import { listen } from './lifetime.js';
 import { field, page, text } from './page.js';
 import { keepStored, store, uniqueNumber } from './storage.js';
 
@@ -317,7 +318,7 @@ if (isVisitorKept) {
 }
 setSession(knownSession() || session());
 // Another page of this browser has written, logged in, or signed on.
-window.addEventListener('storage', () => {
+listen(window, 'storage', () => {
   if (signedInSite() && store.get(`subject/${signedInSite()}`) !== page.subject) {
     // Somebody else is at this browser now.
     window.history.replaceState(null, '', window.location.pathname + window.location.search);

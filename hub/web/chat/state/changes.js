@@ -6,6 +6,7 @@ import { account } from './account.js';
 import { refusalOf, write } from './api.js';
 import { connection } from './connection.js';
 import { feed } from './feed.js';
+import { sleep } from './lifetime.js';
 
 /** @typedef {import('../core/timeline.js').Place} Message Its place is enough. */
 
@@ -39,7 +40,7 @@ async function attempt(message, method, path, body) {
     retried.add(message.id);
     retriedChanged.emit();
     pauseMs = nextPause(pauseMs, answer.waitSeconds);
-    await new Promise((resolve) => { setTimeout(resolve, pauseMs); });
+    await sleep(pauseMs);
   }
 }
 

@@ -2,6 +2,7 @@
 
 import { prefersPrivacy } from '../../assist/privacy.js';
 import { Signal } from '../core/signal.js';
+import { listen } from './lifetime.js';
 import { keepStored, store } from './storage.js';
 
 const NAME = 'shares';
@@ -26,4 +27,4 @@ export const consent = {
 };
 
 // The reader's other pages.
-window.addEventListener('storage', ({ key }) => [store.prefix + NAME, null].includes(key) && consent.changed.emit());
+listen(window, 'storage', ({ key }) => [store.prefix + NAME, null].includes(key) && consent.changed.emit());

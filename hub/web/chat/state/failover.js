@@ -5,6 +5,7 @@ import { connection } from './connection.js';
 import { feed } from './feed.js';
 import { findOtherHub, moveTo, patienceMs, REACHED_WITHIN_MS, takeBrought, usableHubs } from './hubs.js';
 import { inbox } from './inbox.js';
+import { sleep } from './lifetime.js';
 import { withoutFolder } from './page.js';
 import { personStore, store, usePerson } from './storage.js';
 
@@ -23,7 +24,7 @@ let moves = 0;
 
 /** It may have been the visitor's line that was gone, and not the hub. */
 async function isBack() {
-  await Promise.race([feed.read(), new Promise((resolve) => { setTimeout(resolve, REACHED_WITHIN_MS); })]);
+  await Promise.race([feed.read(), sleep(REACHED_WITHIN_MS)]);
   return connection.state === 'connected';
 }
 

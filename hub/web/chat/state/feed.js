@@ -5,6 +5,7 @@ import { compare, END, messageOf, START, Timeline } from '../core/timeline.js';
 import { read, sessionChanged } from './api.js';
 import { connection } from './connection.js';
 import { inbox, listConversation } from './inbox.js';
+import { later, listen } from './lifetime.js';
 import { stream } from './stream.js';
 
 /**
@@ -102,7 +103,7 @@ async function fill() {
   isFilling = true;
   while (cursor && (feed.gap || (floor.older && timeline.messages.length < NEWEST / 2))) {
     if (!await lowerFloor(feed.gap ? PAGE : NEWEST)) {
-      setTimeout(fill, POLL_HIDDEN_MS);
+      later(fill, POLL_HIDDEN_MS);
       break;
     }
     if (timeline.messages.length - timeline.indexAfter(floor.place) >= KEPT) {
@@ -166,9 +167,9 @@ function schedule() {
   }
   // Slower after failures, and never all browsers at once: they may have lost their streams at the same moment.
   const slowed = Math.min(POLL_VISIBLE_MS * 2 ** Math.min(failures, 3), POLL_HIDDEN_MS) * (0.5 + Math.random() / 2);
-  timer = window.setTimeout(() => {
+  timer = later(() => {
     // Asked again even if this one is never answered.
-    timer = window.setTimeout(schedule, POLL_HIDDEN_MS);
+    timer = later(schedule, POLL_HIDDEN_MS);
     feed.read();
   }, document.visibilityState === 'hidden' || inbox.isPrivate ? POLL_HIDDEN_MS : slowed);
 }
@@ -238,8 +239,8 @@ export const feed = {
       return;
     }
     const [after, asked] = [cursor, generation];
-    const late = setTimeout(() => connection.state === 'connected' && connection.set('slow'), SLOW_MS);
-    const silent = setTimeout(() => connection.failed.emit(), SILENT_MS);
+    const late = later(() => connection.state === 'connected' && connection.set('slow'), SLOW_MS);
+    const silent = later(() => connection.failed.emit(), SILENT_MS);
     reads += 1;
     const answer = await (after ? read('events/poll', { cursor }) : listNewest());
     reads -= 1;
@@ -284,17 +285,17 @@ export const feed = {
 stream.pushed.on(takeEvents);
 stream.changed.on(schedule);
 sessionChanged.on(feed.reload);
-document.addEventListener('visibilitychange', () => {
+listen(document, 'visibilitychange', () => {
   watch();
   if (document.visibilityState === 'visible') {
     feed.read();
   }
 });
 // The inbox hears of a new message at once. Edits and reactions wait for the next poll.
-window.addEventListener('message', ({ data }) => inbox.isPrivate && data === 'changed' && feed.read());
-window.addEventListener('offline', feed.read);
+listen(window, 'message', ({ data }) => inbox.isPrivate && data === 'changed' && feed.read());
+listen(window, 'offline', feed.read);
 // On another network or after a sleep, the old connection may be dead, and no browser notices that.
-window.addEventListener('online', () => {
+listen(window, 'online', () => {
   stream.close();
   watch();
   feed.read();

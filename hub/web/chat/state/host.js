@@ -6,6 +6,7 @@ import { account } from './account.js';
 import { session } from './api.js';
 import { failover } from './failover.js';
 import { feed } from './feed.js';
+import { listen } from './lifetime.js';
 import { outbox } from './outbox.js';
 import { page, tellParent, text } from './page.js';
 import { site } from './site.js';
@@ -73,6 +74,6 @@ export function connectWidget() {
   site.changed.on(tellConversation);
   account.changed.on(tellConversation);
   feed.changed.on(tellMessages);
-  window.addEventListener('message', ({ data }) => data === 'loaded' && tellParent({ ready: true }));
+  listen(window, 'message', ({ data }) => data === 'loaded' && tellParent({ ready: true }));
   tellParent({ ready: true });
 }

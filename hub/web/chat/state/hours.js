@@ -2,6 +2,7 @@
 
 import { Signal } from '../core/signal.js';
 import { readOfSite } from './api.js';
+import { every } from './lifetime.js';
 import { appearance } from './page.js';
 import { site } from './site.js';
 
@@ -25,5 +26,5 @@ async function refresh() {
 
 export function followHours() {
   site.changed.on(refresh);
-  setInterval(() => document.hidden || refresh(), ASK_EVERY_MS);
+  every(() => document.hidden || refresh(), ASK_EVERY_MS);
 }

@@ -3,6 +3,8 @@
 // Storage belongs to one address, so the page's state travels behind the `#`, which no server sees. It is taken only from the page of a
 // known hub: a link in somebody's mail must not write in one's name.
 
+import { later, sleep } from './lifetime.js';
+
 /** A hub that is restarted is back by then. */
 const LEAVE_AFTER_MS = 8000;
 export const REACHED_WITHIN_MS = 4000;
@@ -28,7 +30,7 @@ export const usableHubs = (listed) => listed.filter((hub, at) => at === 0 || win
  */
 function isReached(hub) {
   return new Promise((resolve) => {
-    setTimeout(resolve, REACHED_WITHIN_MS, false);
+    later(resolve, REACHED_WITHIN_MS, false);
     const onload = () => resolve(true);
     Object.assign(new Image(), { onload, onerror: () => resolve(false), referrerPolicy: 'no-referrer', src: `${hub}/favicon.svg?at=${Date.now()}` });
   });
@@ -71,7 +73,7 @@ export async function takeBrought(learnHubs) {
   }
   // The state stays in the address until its sender can be checked, so neither a busy hub nor a reload loses it.
   while (!(await hubs).length) {
-    hubs = new Promise((resolve) => { setTimeout(resolve, ASK_AGAIN_MS); }).then(learnHubs);
+    hubs = sleep(ASK_AGAIN_MS).then(learnHubs);
   }
   window.history.replaceState(null, '', pathname + search);
   try {

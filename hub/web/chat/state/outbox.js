@@ -8,6 +8,7 @@ import { isAfterUpgrade, read, refusalOf, replaceSession, session, signedInSite,
 import { connection } from './connection.js';
 import { feed, timeline } from './feed.js';
 import { ownFrame } from './inbox.js';
+import { later } from './lifetime.js';
 import { field, text } from './page.js';
 import { site } from './site.js';
 import { personStore } from './storage.js';
@@ -91,9 +92,9 @@ async function confirm(message, id) {
   if (id) {
     account.noteWritten(id);
     // Its event may never come: the stream can be dead, or a moderator fast.
-    setTimeout(async () => {
+    later(async () => {
       await (timeline.byId.has(id) || feed.read());
-      setTimeout(outbox.discard, SHOWN_MS, message);
+      later(outbox.discard, SHOWN_MS, message);
     }, stream.isLive ? LATE_MS : 0);
   }
   outbox.confirmed.emit();
@@ -154,7 +155,7 @@ async function send(message) {
   }
   noteAttempt(message);
   const wasOffline = isOffline();
-  const late = setTimeout(feed.read, LATE_MS);
+  const late = later(feed.read, LATE_MS);
   // Hubs may have forgotten its key. It takes the id of its typing notice, so it has arrived if that message exists.
   const answer = await (isDoubtful ? read(`messages/${message.sid}`) : postWithProof(message));
   clearTimeout(late);
@@ -213,7 +214,7 @@ async function flush() {
     inFlight = null;
     outbox.changed.emit();
     if (!goesOn) {
-      timer = window.setTimeout(flush, pauseMs);
+      timer = later(flush, pauseMs);
       break;
     }
   }

@@ -3,6 +3,7 @@
 import { isRetryable, nextPause } from '../core/retry.js';
 import { account } from './account.js';
 import { get, identity } from './api.js';
+import { later, listen } from './lifetime.js';
 import { page, subjectOf, tellParent } from './page.js';
 import { site } from './site.js';
 
@@ -17,7 +18,7 @@ async function renew(pauseMs = 0) {
     await account.refresh();
   } else if (answer && isRetryable(answer.status)) {
     const next = nextPause(pauseMs, answer.waitSeconds);
-    setTimeout(() => token === page.token && renew(next), next);
+    later(() => token === page.token && renew(next), next);
   }
 }
 
@@ -42,7 +43,7 @@ function take(token) {
 export function followTokens() {
   let begin = () => {};
   const begun = new Promise((resolve) => { begin = () => resolve(undefined); });
-  window.addEventListener('message', ({ source, data }) => {
+  listen(window, 'message', ({ source, data }) => {
     if (source === window.parent && typeof data?.token === 'string') {
       begun.then(() => take(data.token));
     }

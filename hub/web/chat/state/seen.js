@@ -2,6 +2,7 @@
 
 import { account } from './account.js';
 import { connection } from './connection.js';
+import { later } from './lifetime.js';
 import { site } from './site.js';
 
 /** @typedef {import('../core/timeline.js').Message} Message */
@@ -24,14 +25,14 @@ async function tell() {
   if (news.length && !(await site.ask({ mark_read: { message_ids: news.map(({ message }) => message.id) } })).error) {
     news.forEach((one) => { one.isTold = true; });
     // More may have been seen meanwhile.
-    timer = window.setTimeout(tell, GATHER_MS);
+    timer = later(tell, GATHER_MS);
   } else {
     timer = 0;
   }
 }
 
 function tellSoon() {
-  timer ||= window.setTimeout(tell, GATHER_MS);
+  timer ||= later(tell, GATHER_MS);
 }
 
 /** @param {Message[]} messages They are on the screen now. */

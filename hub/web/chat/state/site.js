@@ -4,6 +4,7 @@ import { isRetryable, nextPause } from '../core/retry.js';
 import { Signal } from '../core/signal.js';
 import { get, hasActed, keepVisitor, localRefusal, refusalOf, session, sessionChanged, setCookie, setSignOnEnded, setSiteSession, signedInSite, write } from './api.js';
 import { feed } from './feed.js';
+import { every, later, sleep } from './lifetime.js';
 import { page, tellParent, text } from './page.js';
 import { forgetPerson, store } from './storage.js';
 import { stream } from './stream.js';
@@ -50,7 +51,7 @@ let requests = 0;
 let timer = 0;
 
 function refreshSoon() {
-  timer ||= window.setTimeout(() => {
+  timer ||= later(() => {
     timer = 0;
     site.refresh();
   }, Math.random() * JITTER_MS);
@@ -103,7 +104,7 @@ async function endSession(ses, pauseMs = 0) {
   const answer = await fetch('logout.php', { method: 'POST', body: new URLSearchParams({ ses, no_cookie: '1' }), keepalive: true }).catch(() => null);
   if (isRetryable(answer?.status ?? 0)) {
     const next = nextPause(pauseMs, 0);
-    setTimeout(endSession, next, ses, next);
+    later(endSession, next, ses, next);
   }
 }
 
@@ -173,7 +174,7 @@ export const site = {
     stream.changed.on(() => stream.isLive && refreshSoon());
     // Another tab may have renewed the sign-on.
     sessionChanged.on(() => site.hasSignOnEnded && refreshSoon());
-    setInterval(() => !stream.isLive && site.status.staff.length && document.visibilityState === 'visible' && site.refresh(), REFRESH_MS);
+    every(() => !stream.isLive && site.status.staff.length && document.visibilityState === 'visible' && site.refresh(), REFRESH_MS);
   },
 
   /**
@@ -219,7 +220,7 @@ export const site = {
       if (answer.status && answer.status !== 429 && answer.status < 500) {
         return;
       }
-      await new Promise((resolve) => { setTimeout(resolve, PASS_AGAIN_MS); });
+      await sleep(PASS_AGAIN_MS);
     }
   },
 

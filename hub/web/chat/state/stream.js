@@ -4,6 +4,7 @@
 
 import { Signal } from '../core/signal.js';
 import { apiUrl, received, session } from './api.js';
+import { later, listen } from './lifetime.js';
 import { uniqueNumber, windowStore } from './storage.js';
 
 /**
@@ -61,7 +62,7 @@ function hasPlace() {
 
 function keepPlace() {
   clearTimeout(leaseTimer);
-  leaseTimer = window.setTimeout(keepPlace, LEASE_MS / 2);
+  leaseTimer = later(keepPlace, LEASE_MS / 2);
   if (!hasPlace()) {
     stream.close();
   }
@@ -77,7 +78,7 @@ function setLive(isLive) {
 
 function deliver() {
   const events = waiting.splice(0);
-  batchTimer = events.length && window.setTimeout(deliver, BATCH_MS);
+  batchTimer = events.length && later(deliver, BATCH_MS);
   if (events.length) {
     received.emit({ events });
     stream.pushed.emit(events);
@@ -94,7 +95,7 @@ function fail() {
 /** A proxy that buffers, or a hub that stands still, keeps the connection open. */
 function expectMore() {
   clearTimeout(silenceTimer);
-  silenceTimer = window.setTimeout(fail, SILENT_MS);
+  silenceTimer = later(fail, SILENT_MS);
 }
 
 /**
@@ -137,7 +138,7 @@ export const stream = {
       const end = () => current === own && fail();
       current = own;
       expectMore();
-      leaseTimer = window.setTimeout(keepPlace, LEASE_MS / 2);
+      leaseTimer = later(keepPlace, LEASE_MS / 2);
       read(cursor, own.signal).then(end, end);
     }
   },
@@ -155,7 +156,7 @@ export const stream = {
 };
 
 // Pages that open at the same moment do not see one another's leases yet.
-window.addEventListener('storage', ({ key, oldValue }) => {
+listen(window, 'storage', ({ key, oldValue }) => {
   if (current && key?.includes('/stream/') && oldValue === null) {
     keepPlace();
   }

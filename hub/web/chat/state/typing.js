@@ -6,6 +6,7 @@ import { Signal } from '../core/signal.js';
 import { account } from './account.js';
 import { write } from './api.js';
 import { feed } from './feed.js';
+import { later } from './lifetime.js';
 import { uniqueNumber } from './storage.js';
 
 /** @typedef {{ id: number, isPaused: boolean, isOver: boolean }} Notice */
@@ -34,7 +35,7 @@ const stop = (id) => write('POST', 'typing', { typing_id: id, stop: true });
  */
 async function remove(id, isWanted) {
   if (isWanted() && isRetryable((await stop(id)).status)) {
-    setTimeout(remove, PAUSE_MS, id, isWanted);
+    later(remove, PAUSE_MS, id, isWanted);
   }
 }
 
@@ -65,7 +66,7 @@ async function announce(notice) {
 function announceOthers() {
   const waits = [told.at, ...told.named.map(({ since }) => since)].map((since) => since + LOST_MS - Date.now()).filter((wait) => wait > 0);
   clearTimeout(lostTimer);
-  lostTimer = waits.length && window.setTimeout(announceOthers, Math.min(...waits));
+  lostTimer = waits.length && later(announceOthers, Math.min(...waits));
   typing.changed.emit();
 }
 
@@ -86,7 +87,7 @@ export const typing = {
     if (current.isPaused && typing.others().count < MANY) {
       announce(current);
     }
-    timer = window.setTimeout(typing.pause, PAUSE_MS);
+    timer = later(typing.pause, PAUSE_MS);
   },
 
   pause() {

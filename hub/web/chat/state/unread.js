@@ -6,6 +6,7 @@ import { account } from './account.js';
 import { get, identity } from './api.js';
 import { feed, timeline } from './feed.js';
 import { inbox } from './inbox.js';
+import { listen } from './lifetime.js';
 import { page } from './page.js';
 import { personStore } from './storage.js';
 
@@ -156,4 +157,4 @@ export const unread = {
 feed.changed.on(unread.update);
 account.changed.on(unread.update);
 account.left.on(() => { unread.marker = null; });
-window.addEventListener('storage', ({ key }) => key?.endsWith('/read-place') && unread.reload());
+listen(window, 'storage', ({ key }) => key?.endsWith('/read-place') && unread.reload());

@@ -4,6 +4,7 @@ import { account } from '../state/account.js';
 import { react, remove } from '../state/changes.js';
 import { feed, timeline } from '../state/feed.js';
 import { inbox } from '../state/inbox.js';
+import { later } from '../state/lifetime.js';
 import { page, text } from '../state/page.js';
 import { site } from '../state/site.js';
 import { composer, recipientOf } from './composer.js';
@@ -89,7 +90,7 @@ function askDeletion(isAsked) {
   clearTimeout(timer);
   deleteButton.classList.toggle('asked', isAsked);
   deleteButton.setAttribute('aria-label', text(isAsked ? 'delete-really' : 'delete'));
-  timer = isAsked ? window.setTimeout(askDeletion, CONFIRM_MS, false) : 0;
+  timer = isAsked ? later(askDeletion, CONFIRM_MS, false) : 0;
 }
 
 /** @param {boolean} isOpen */
@@ -191,7 +192,7 @@ export function startActions() {
     // After the list has gone to the first unread message.
     // A guest's conversation is there only once they have taken the link's offer.
     if (linked && feed.isLoaded && (!page.resumeToken || timeline.byId.has(linked))) {
-      setTimeout(followLink, 0, linked);
+      later(followLink, 0, linked);
       linked = 0;
     }
   });

@@ -5,6 +5,7 @@ import { isRetryable, nextPause } from '../core/retry.js';
 import { Signal } from '../core/signal.js';
 import { answerOf, refusalOf, session } from '../state/api.js';
 import { connection } from '../state/connection.js';
+import { later } from '../state/lifetime.js';
 import { onThisHub, text } from '../state/page.js';
 import { button, byId, h, icon } from './dom.js';
 
@@ -114,7 +115,7 @@ function toJpeg(image, widthMax, quality) {
  */
 function sendLater(upload, waitSeconds = 0) {
   upload.pauseMs = nextPause(upload.pauseMs, waitSeconds);
-  upload.timer = window.setTimeout(send, upload.pauseMs, upload);
+  upload.timer = later(send, upload.pauseMs, upload);
   show(upload, h('span', { className: 'waits' }, text('picture-waits')));
   connection.failed.emit();
 }

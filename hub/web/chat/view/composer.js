@@ -9,13 +9,14 @@ import { edit } from '../state/changes.js';
 import { loadDraft, saveDraft } from '../state/drafts.js';
 import { timeline } from '../state/feed.js';
 import { inbox } from '../state/inbox.js';
+import { later, listen } from '../state/lifetime.js';
 import { outbox } from '../state/outbox.js';
 import { field, form, formFields, page, text } from '../state/page.js';
 import { site } from '../state/site.js';
 import { typing } from '../state/typing.js';
 import { attachments } from './attachments.js';
 import { offerColleague } from './colleagues.js';
-import { byId, inputById, isolated, isTouch, say } from './dom.js';
+import { body, byId, inputById, isolated, isTouch, say } from './dom.js';
 import { excerptOf } from './list.js';
 import { nameOf } from './message.js';
 import { catchUp } from './reading.js';
@@ -85,7 +86,7 @@ function changed() {
   box.style.minHeight = '';
   send.disabled = attachments.isBusy() || room() < 0;
   clearTimeout(timer);
-  timer = window.setTimeout(rested, RESTED_MS);
+  timer = later(rested, RESTED_MS);
 }
 
 function showVolunteers() {
@@ -102,7 +103,7 @@ function showContext() {
   byId('audience').hidden = Boolean(whisperTo || replyTo || editing || site.status.desk || inbox.conversation) || !(page.hasOwners || (site.status.site && !site.isStaff()));
   byId('context').hidden = !(replyTo || editing);
   byId('context-text').textContent = editing ? text('editing') : `${text('replying-to', isolated(answered))}: ${isolated(replyTo?.excerpt)}`;
-  document.body.classList.toggle('whispering', Boolean(whisperTo));
+  body.classList.toggle('whispering', Boolean(whisperTo));
   send.title = text(editing ? 'save' : whisperTo ? 'send-privately' : 'send');
   send.setAttribute('aria-label', send.title);
   offerColleague(whisperTo);
@@ -286,7 +287,7 @@ entry.addEventListener('paste', (event) => {
   }
 });
 for (const type of /** @type {const} */ (['dragover', 'drop'])) {
-  document.addEventListener(type, (event) => {
+  listen(document, type, (event) => {
     if (event.dataTransfer?.types.includes('Files')) {
       event.preventDefault();
       attachments.add(type === 'drop' && form.offsetParent ? event.dataTransfer.files : []);

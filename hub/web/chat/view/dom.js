@@ -1,11 +1,14 @@
 // Makes and finds elements. Text only ever enters the page as text.
 
+/** Each run of the page has its own body, so an ended run cannot reach the elements of the next one. */
+export const { body } = document;
+
 /** @param {string} id */
-export const byId = (id) => /** @type {HTMLElement} */ (document.getElementById(id));
+export const byId = (id) => /** @type {HTMLElement} */ (body.querySelector(`#${id}`));
 /** @param {string} id */
-export const inputById = (id) => /** @type {HTMLInputElement} */ (document.getElementById(id));
+export const inputById = (id) => /** @type {HTMLInputElement} */ (byId(id));
 /** @param {string} id */
-export const dialogById = (id) => /** @type {HTMLDialogElement} */ (document.getElementById(id));
+export const dialogById = (id) => /** @type {HTMLDialogElement} */ (byId(id));
 
 /**
  * @template {keyof HTMLElementTagNameMap} K

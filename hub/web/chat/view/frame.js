@@ -2,8 +2,9 @@
 
 import { connection } from '../state/connection.js';
 import { inbox } from '../state/inbox.js';
+import { listen } from '../state/lifetime.js';
 import { appearance, page, tellParent, text } from '../state/page.js';
-import { byId, h, isTouch } from './dom.js';
+import { body, byId, h, isTouch } from './dom.js';
 
 /** The `keyCode` of a key that belongs to an input method. Safari says no more than this of the Enter that confirms a word. */
 const INPUT_METHOD = 229;
@@ -38,7 +39,7 @@ function showAppearance() {
   }
 
   // The widget says when the page around a chat that follows it turns light or dark.
-  window.addEventListener('message', ({ source, data }) => {
+  listen(window, 'message', ({ source, data }) => {
     if (source === window.parent && ['light', 'dark'].includes(data?.backdrop)) {
       dataset.theme = data.backdrop;
     }
@@ -52,19 +53,19 @@ export function startFrame() {
   classList.toggle('framed', page.isFramed && !widget);
   classList.toggle('inline', widget === 'inline');
   classList.toggle('keyed', page.options.has('cssFeedback'));
-  document.body.classList.toggle('in-inbox', Boolean(inbox.conversation));
+  body.classList.toggle('in-inbox', Boolean(inbox.conversation));
   showAppearance();
   byId('close').hidden = widget !== 'popup';
   byId('close').addEventListener('click', () => tellParent({ close: true }));
   showTitle(page.title);
   connection.changed.on(showConnection);
 
-  window.addEventListener('keydown', (event) => {
+  listen(window, 'keydown', (event) => {
     if (event.isComposing || event.keyCode === INPUT_METHOD) {
       event.stopPropagation();
     }
   }, { capture: true });
-  document.addEventListener('keydown', (event) => {
+  listen(document, 'keydown', (event) => {
     if (event.key === 'Escape' && !event.defaultPrevented && !document.querySelector('dialog[open]')) {
       tellParent({ close: true });
     }
@@ -73,8 +74,8 @@ export function startFrame() {
 
 /** Lets a visitor who has opened the pop-up write at once. The field must be enabled by now. */
 export function focusField() {
-  const focus = () => document.activeElement === document.body && !isTouch() && byId(page.isLocked ? 'forumpass' : 'message').focus({ preventScroll: true });
-  window.addEventListener('focus', focus, { once: true });
+  const focus = () => document.activeElement === body && !isTouch() && byId(page.isLocked ? 'forumpass' : 'message').focus({ preventScroll: true });
+  listen(window, 'focus', focus, { once: true });
   // The frame may have got the focus before its script.
   if ((page.options.has('widget') || inbox.conversation) && document.hasFocus()) {
     focus();

@@ -3,6 +3,7 @@
 
 import { account } from '../state/account.js';
 import { read } from '../state/api.js';
+import { listen } from '../state/lifetime.js';
 import { form, page, text } from '../state/page.js';
 import { site } from '../state/site.js';
 import { personStore } from '../state/storage.js';
@@ -66,7 +67,7 @@ async function offerResume() {
       offer.complain(text('resume-first'));
     }
   };
-  ['keydown', 'submit'].forEach((type) => document.addEventListener(type, hold, { capture: true, signal: held.signal }));
+  ['keydown', 'submit'].forEach((type) => listen(document, type, hold, { capture: true, signal: held.signal }));
 
   await known();
   // The device on which the guest wrote needs no link.
@@ -121,7 +122,7 @@ function addGuestsChoices() {
   const isOwn = h('input', { id: 'guest-along', type: 'checkbox', checked: true });
   const choice = h('label', { className: 'choice', hidden: true }, isOwn, text('guest-along'));
   login.lastElementChild?.before(choice);
-  document.addEventListener('submit', async (event) => {
+  listen(document, 'submit', async (event) => {
     if (event.target === login && !choice.hidden && !isOwn.checked) {
       event.preventDefault();
       event.stopPropagation();

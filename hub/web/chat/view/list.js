@@ -8,6 +8,7 @@ import { compare } from '../core/timeline.js';
 import { chooseRows } from '../core/windowing.js';
 import { account } from '../state/account.js';
 import { feed, timeline } from '../state/feed.js';
+import { every, later, listen } from '../state/lifetime.js';
 import { text } from '../state/page.js';
 import { site } from '../state/site.js';
 import { byId, h } from './dom.js';
@@ -177,7 +178,7 @@ function reconcile(middle, ids = []) {
     element.append(empty);
   }
   clearTimeout(timer);
-  timer = isComplete ? 0 : window.setTimeout(() => list.draw());
+  timer = isComplete ? 0 : later(() => list.draw());
   return list.elementOf(shown[centre]?.id);
 }
 
@@ -260,12 +261,12 @@ scroll.changed.on(() => {
   if (timer || passed > REACH / 2) {
     list.draw();
   } else {
-    timer = window.setTimeout(() => list.draw());
+    timer = later(() => list.draw());
   }
 });
 
 // The browser copies after this event, and would leave out the selected messages that have no element.
-document.addEventListener('copy', () => {
+listen(document, 'copy', () => {
   const [first, last] = selectedIds().map((id) => shown.findIndex((message) => message.id === id));
   if (first < last) {
     list.draw(shown.slice(first, last).map(({ id }) => id));
@@ -295,7 +296,7 @@ site.changed.on(() => {
 });
 
 let today = dayOf(Date.now() / 1000);
-setInterval(() => {
+every(() => {
   if (today !== dayOf(Date.now() / 1000)) {
     today = dayOf(Date.now() / 1000);
     rows.forEach((row) => delete row.before);

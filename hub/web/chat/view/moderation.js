@@ -7,7 +7,7 @@ import { remove } from '../state/changes.js';
 import { feed, timeline } from '../state/feed.js';
 import { page, text } from '../state/page.js';
 import { site } from '../state/site.js';
-import { button, byId, dialogById, durationOf, h, inputById, say } from './dom.js';
+import { body, button, byId, dialogById, durationOf, h, inputById, say } from './dom.js';
 import { excerptOf } from './list.js';
 import { nameOf } from './message.js';
 import { goTo } from './reading.js';
@@ -230,8 +230,8 @@ function showNotice() {
 function showStatus() {
   const { refusal, inbox, site: id, members_only: isForMembers } = site.status;
   showNotice();
-  document.body.classList.toggle('outsider', ['MEMBERS_ONLY', 'CLOSED'].includes(refusal) || (refusal === 'BANNED' && Boolean(isForMembers)));
-  document.body.classList.toggle('signed-off', site.hasSignOnEnded);
+  body.classList.toggle('outsider', ['MEMBERS_ONLY', 'CLOSED'].includes(refusal) || (refusal === 'BANNED' && Boolean(isForMembers)));
+  body.classList.toggle('signed-off', site.hasSignOnEnded);
   document.querySelectorAll('a.privacy').forEach((link) => link.setAttribute('href', site.status.privacy_url || 'chat-privacy'));
   byId('staff').hidden = !site.isStaff();
   Object.assign(byId('manage-site'), { hidden: !id, href: site.managePage() });

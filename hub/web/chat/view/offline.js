@@ -1,5 +1,6 @@
 // A picture that has failed to load: says so while its machines are offline, and loads it when one is back.
 
+import { sleep } from '../state/lifetime.js';
 import { text } from '../state/page.js';
 import { h } from './dom.js';
 
@@ -43,7 +44,7 @@ export async function awaitPicture(shown, url) {
     if (state === 'offline') {
       shown.replaceWith(note);
     }
-    await new Promise((resolve) => { setTimeout(resolve, pause); });
+    await sleep(pause);
     pause = Math.min(2 * pause, LONGEST_PAUSE_MS);
     if (!document.hidden) {
       state = await stateOf(url);

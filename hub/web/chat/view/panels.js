@@ -2,8 +2,9 @@
 //
 // AtomJump's own front end has buttons around this page for them and for the settings. It says which was pressed, and is told what is open.
 
+import { listen } from '../state/lifetime.js';
 import { form, tellParent } from '../state/page.js';
-import { button, byId, dialogById, inputById, stepOf } from './dom.js';
+import { body, button, byId, dialogById, inputById, stepOf } from './dom.js';
 
 const EMOJI = '😀 😄 😂 🙂 😉 😍 😎 🤔 😐 🙄 😮 😢 😭 😡 😴 🤗 👍 👎 👏 🙏 💪 👋 ❤️ 🎉 🔥 ⭐ ☀️ ☕ 🍰 🌹 🐱 🐶 ✅ ❌ ❓ 💡'.split(' ');
 
@@ -55,8 +56,8 @@ export function startPanels() {
       entry.focus();
     }
   });
-  window.addEventListener('message', ({ source, data }) => {
-    if (source !== window.parent || document.body.classList.contains('locked')) {
+  listen(window, 'message', ({ source, data }) => {
+    if (source !== window.parent || body.classList.contains('locked')) {
       return;
     }
     if (data === 'toggle' && !settings.open) {

@@ -1,5 +1,6 @@
 // Holds the list still while a mouse aims at a message, so that no click lands on one that has just arrived.
 
+import { later, listen } from '../state/lifetime.js';
 import { byId } from './dom.js';
 import { scroll } from './scroll.js';
 
@@ -11,7 +12,7 @@ let timer = 0;
 
 function wait() {
   clearTimeout(timer);
-  timer = window.setTimeout(() => (toolbar.matches(':hover') ? wait() : scroll.release()), RESTED_MS);
+  timer = later(() => (toolbar.matches(':hover') ? wait() : scroll.release()), RESTED_MS);
 }
 
 export function startPointer() {
@@ -23,5 +24,5 @@ export function startPointer() {
     }
   });
   scroller.addEventListener('pointerleave', scroll.release);
-  document.addEventListener('keydown', scroll.release, { capture: true });
+  listen(document, 'keydown', scroll.release, { capture: true });
 }

@@ -3,6 +3,7 @@
 import { plainText } from '../core/format.js';
 import { account } from '../state/account.js';
 import { feed, timeline } from '../state/feed.js';
+import { later, listen } from '../state/lifetime.js';
 import { page, text } from '../state/page.js';
 import { noteSeen } from '../state/seen.js';
 import { unread } from '../state/unread.js';
@@ -97,7 +98,7 @@ function announce() {
     const [first] = unheard;
     byId('news').textContent = unheard.length === 1 ? `${nameOf(first.author)}: ${plainText(first.text, text('picture')).trim()}` : text('many-new', unheard.length);
   }
-  announcer = unheard.length ? window.setTimeout(announce, ANNOUNCE_EVERY_MS) : 0;
+  announcer = unheard.length ? later(announce, ANNOUNCE_EVERY_MS) : 0;
   unheard = [];
 }
 
@@ -134,7 +135,7 @@ list.drawn.on(() => {
   update();
 });
 unread.changed.on(showCounts);
-document.addEventListener('visibilitychange', update);
+listen(document, 'visibilitychange', update);
 // A frame has no event for being shown.
 new IntersectionObserver(update).observe(byId('scroller'));
 scroll.moved.on(() => {
@@ -152,7 +153,7 @@ scroll.moved.on(() => {
 });
 feed.changed.on((arrived) => {
   unheard.push(...arrived.filter((message) => !account.wrote(message)));
-  announcer ||= window.setTimeout(announce);
+  announcer ||= later(announce);
 });
 
 newest.addEventListener('click', () => {

@@ -1,6 +1,7 @@
 // Where the reader is: at the end of the list, which follows new messages, or further up, where nothing may move.
 
 import { Signal } from '../core/signal.js';
+import { listen } from '../state/lifetime.js';
 import { byId } from './dom.js';
 import { gaps } from './gaps.js';
 
@@ -176,7 +177,7 @@ scroller.addEventListener('scroll', () => {
 }, { passive: true });
 
 // At another width, as when a phone is turned, all text wraps anew.
-window.addEventListener('resize', () => {
+listen(window, 'resize', () => {
   if (!scroll.isAtEnd && last.item?.isConnected && last.width !== window.innerWidth) {
     place(scroller.scrollTop + topOf(last.item) + last.share * last.item.offsetHeight - scroll.edge('top'));
   }

@@ -8,7 +8,7 @@ import { form, isOnWebsite, page, text } from '../state/page.js';
 import { site } from '../state/site.js';
 import { forumStore } from '../state/storage.js';
 import { unread } from '../state/unread.js';
-import { button, byId, dialogById, inputById, say } from './dom.js';
+import { body, button, byId, dialogById, inputById, say } from './dom.js';
 import { download } from './download.js';
 import { eraseSelf, exportData, saveRetention, showErasure, showRetention } from './erasure.js';
 import { showTitle } from './frame.js';
@@ -49,7 +49,7 @@ function follow(input, value) {
 
 /** @param {boolean} isLocked */
 function lock(isLocked) {
-  document.body.classList.toggle('locked', isLocked);
+  body.classList.toggle('locked', isLocked);
   if (!isLocked) {
     unread.start();
   }
@@ -58,7 +58,7 @@ function lock(isLocked) {
 /** The page was made for whoever the browser's cookies name, which need not be the visitor. */
 function followAccess() {
   const { standing } = account;
-  if (standing?.granted && document.body.classList.contains('locked')) {
+  if (standing?.granted && body.classList.contains('locked')) {
     lock(false);
   } else if (!standing?.protected || standing.granted) {
     // Nothing has changed.

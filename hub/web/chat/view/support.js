@@ -3,11 +3,12 @@
 import { account } from '../state/account.js';
 import { followHours, hours } from '../state/hours.js';
 import { isPreview } from '../state/inbox.js';
+import { later } from '../state/lifetime.js';
 import { outbox } from '../state/outbox.js';
 import { page, text } from '../state/page.js';
 import { site } from '../state/site.js';
 import { personStore } from '../state/storage.js';
-import { button, byId, h, isolated, say } from './dom.js';
+import { body, button, byId, h, isolated, say } from './dom.js';
 import { scroll } from './scroll.js';
 
 /** No event says that the mail server has refused an address, so the page asks. */
@@ -26,7 +27,7 @@ function contactForm(id, more) {
   const leave = async (/** @type {string} */ email) => {
     const { error } = await site.act({ leave_address: { email, language: page.language, ...(shows.checked && { show: true }) } });
     scroll.keep(() => say(said, error, true));
-    VERDICT_AFTER_MS.forEach((ms) => setTimeout(site.refresh, ms));
+    VERDICT_AFTER_MS.forEach((ms) => later(site.refresh, ms));
   };
   const [label, submit] = [h('label', { htmlFor: id }, text('contact-offer')), h('button', { type: 'submit' }, text('contact-submit'))];
   const forget = button('link', () => leave(''), text('contact-forget'));
@@ -69,8 +70,8 @@ function drawDesk() {
   const { desk } = site.status;
   const [greeting, away] = [byId('greeting'), byId('away')];
   const isTeams = Boolean(desk) && site.isStaff() && !desk?.forum.includes('/~');
-  document.body.classList.toggle('desk', Boolean(desk));
-  document.body.classList.toggle('away', site.isAtDesk() && Boolean(desk?.away));
+  body.classList.toggle('desk', Boolean(desk));
+  body.classList.toggle('away', site.isAtDesk() && Boolean(desk?.away));
   greeting.hidden = !site.isAtDesk() && !isTeams;
   const inbox = h('a', { href: site.managePage(), target: '_blank', rel: 'noopener' }, text('manage-site'));
   const builtIn = site.status.volunteers_can_read ? text('desk-greeting') : `${text('desk-greeting')} ${text('desk-private')}`;

@@ -6,9 +6,10 @@ import { messageOf } from '../core/timeline.js';
 import { account } from '../state/account.js';
 import { get, identity, read } from '../state/api.js';
 import { timeline } from '../state/feed.js';
+import { later } from '../state/lifetime.js';
 import { page, tellParent, text } from '../state/page.js';
 import { site } from '../state/site.js';
-import { button, h, icon } from './dom.js';
+import { body, button, h, icon } from './dom.js';
 import { excerptOf } from './list.js';
 import { nameOf } from './message.js';
 import { avatar } from './parts.js';
@@ -42,10 +43,10 @@ export async function showTeaser() {
   const words = [h('b', { dir: 'auto' }, nameOf(answer.author)), h('span', { className: 'excerpt', dir: 'auto' }, excerptOf(answer))];
   const open = button('open', () => tellParent({ open: true }), avatar(answer.author), ...words);
   const close = Object.assign(button('icon', () => tellParent({ close: true }), icon('close')), { ariaLabel: text('close') });
-  document.body.classList.add('teasing');
-  document.body.append(h('main', { id: 'teaser' }, h('h1', { className: 'unseen' }, text('one-new')), open, close, status));
+  body.classList.add('teasing');
+  body.append(h('main', { id: 'teaser' }, h('h1', { className: 'unseen' }, text('one-new')), open, close, status));
   tellParent({ teaser: true });
 
   // Screen readers announce a region only if it changes while it is visible.
-  setTimeout(() => status.append(`${nameOf(answer.author)}: ${excerptOf(answer)}`), 500);
+  later(() => status.append(`${nameOf(answer.author)}: ${excerptOf(answer)}`), 500);
 }
