@@ -41,6 +41,11 @@ impl HubState {
         self.archive().only_peers.contains(&peer.get())
     }
 
+    /// Returns whether a peer has a copy of the archive.
+    pub fn keeps_archive(&self, peer: PeerId) -> bool {
+        self.archive().copies.iter().any(|copy| copy.peer_id == peer.get() && copy.at_ms > 0)
+    }
+
     /// Names this history of the log. Each recovery begins one with a higher epoch.
     pub fn archive_epoch(&self) -> u64 {
         self.archive().recoveries.last().map_or(0, |recovery| recovery.epoch)

@@ -97,7 +97,7 @@ fn handover(
         let forums = state.forums_of(peer).count() as u64;
         let copied_forums = forums.saturating_sub(state.holdings(peer).replicas as u64);
         // The leader deletes the copy when another peer has a current one.
-        let archive = state.archive().copies.iter().any(|copy| copy.peer_id == peer.get() && copy.at_ms > 0);
+        let archive = state.keeps_archive(peer);
         let left = v1::Dependents { forums, files: files.short, archive };
 
         let load = Load::of_connected(&connected, now_ms);

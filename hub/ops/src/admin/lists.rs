@@ -108,6 +108,7 @@ fn peer_info(
         joining,
         sole_copies,
         archive_only: state.is_archive_only(peer.id),
+        keeps_archive: state.keeps_archive(peer.id),
         anchor_of: peer.anchor_of.map_or(0, HubId::get),
         files: files_held(state, peer.id),
         // What the log knows of it is a moment old: who is here is not away.
