@@ -1,7 +1,7 @@
 // Makes and finds elements. Text only ever enters the page as text.
 
 /** Each run of the page has its own body, so an ended run cannot reach the elements of the next one. */
-export const { body } = document;
+export const body = document.body;
 
 /** @param {string} id */
 export const byId = (id) => /** @type {HTMLElement} */ (body.querySelector(`#${id}`));

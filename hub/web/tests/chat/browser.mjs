@@ -96,7 +96,7 @@ window.parent = window;
 const document = Object.assign(new EventTarget(), {
   visibilityState: 'visible',
   cookie: 'ses=first',
-  body: { cloneNode: () => ({}), replaceWith() {} },
+  body: { cloneNode: () => ({}), replaceWith() {}, querySelector: () => ({ contains: () => true }) },
   getElementById: (id) => ({ 'page-variables': { textContent: JSON.stringify(variables) }, 'texts': { textContent: JSON.stringify(texts) }, 'shout-form': form }[id] ?? { contains: () => true }),
 });
 Object.assign(globalThis, { window, document, localStorage: storage, fetch, Image, setTimeout, clearTimeout: (id) => timers.delete(id) });
