@@ -8,4 +8,15 @@ export default [
   { languageOptions: { globals: { ...globals.browser, ...globals.serviceworker, ...globals.node } } },
   // The hub's linker joins lines.
   { files: ['hub/web/{chat,sites,widget}/**'], rules: { semi: 'error' } },
+  // What a run of a page starts must end with it.
+  {
+    files: ['hub/web/{chat,sites}/**'],
+    ignores: ['hub/web/chat/state/lifetime.js', 'hub/web/chat/view/dom.js', 'hub/web/sites/app/**'],
+    rules: {
+      'no-restricted-syntax': ['error', {
+        selector: 'Identifier[name=/^set(Timeout|Interval)$/], MemberExpression[object.name=/^(window|document)$/][property.name=addEventListener]',
+        message: 'Use later, every, sleep or listen of chat/state/lifetime.js.',
+      }],
+    },
+  },
 ];

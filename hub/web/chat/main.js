@@ -2,19 +2,20 @@
 
 import { account } from './state/account.js';
 import { dropSession } from './state/api.js';
-import { retried, retriedChanged } from './state/changes.js';
 import { connection } from './state/connection.js';
+import { sendLogouts } from './state/departure.js';
 import { failover } from './state/failover.js';
 import { feed } from './state/feed.js';
 import { connectWidget } from './state/host.js';
 import { ownFrame } from './state/inbox.js';
-import { listen } from './state/lifetime.js';
+import { lifetime, listen } from './state/lifetime.js';
 import { outbox } from './state/outbox.js';
 import { fetchTitle, page, tellParent, text } from './state/page.js';
+import { person } from './state/person.js';
 import { followTokens, renewForBadge } from './state/renewal.js';
 import { reportSeen } from './state/seen.js';
 import { site } from './state/site.js';
-import { hasUnstoredMessage } from './state/storage.js';
+import { hasUnstoredMessage } from './state/store.js';
 import { stream } from './state/stream.js';
 import { typing } from './state/typing.js';
 import { unread } from './state/unread.js';
@@ -36,7 +37,7 @@ import { startSupport } from './view/support.js';
 import { showTeaser } from './view/teaser.js';
 
 /** Whether something is on its way that no later page could send. */
-const isBusy = () => attachments.isBusy() || retried.size > 0 || hasUnstoredMessage();
+const isBusy = () => attachments.isBusy() || hasUnstoredMessage();
 
 function guardUnsent() {
   listen(window, 'beforeunload', (event) => isBusy() && !failover.hasLeft && event.preventDefault());
@@ -44,7 +45,7 @@ function guardUnsent() {
     ownFrame.chat = { isBusy, hasUnstoredMessage, packPictures: attachments.pack };
   } else if (page.options.has('widget')) {
     const tell = () => tellParent({ unsent: isBusy() || outbox.unsent().length ? text('not-sent') : '' });
-    [outbox.changed, attachments.changed, retriedChanged].forEach((signal) => signal.on(tell));
+    [outbox.changed, attachments.changed].forEach((signal) => signal.on(tell));
   }
 }
 
@@ -55,6 +56,7 @@ async function start() {
     connectWidget();
   }
   const brought = await failover.arrive();
+  sendLogouts();
   await account.checkPerson();
   composer.start(brought?.draft);
   startMentions();
@@ -94,7 +96,7 @@ async function start() {
   // A page that has loaded while the forum's peers were away does not know yet whether it has a password.
   connection.restored.on(() => firstRefresh.then(() => (account.standing ? undefined : account.refresh())));
   feed.shutOut.on(account.refresh);
-  // A first message makes the visitor a user, who can perhaps claim a new forum.
+  // A first message or reaction makes the visitor a user, who can perhaps claim a new forum.
   let hasWritten = false;
   outbox.confirmed.on(() => {
     if (!hasWritten || !account.user) {
@@ -107,11 +109,16 @@ async function start() {
   });
   // A page that the browser has kept for its back button has closed its stream.
   listen(window, 'pageshow', ({ persisted }) => persisted && feed.read());
-  listen(window, 'pagehide', () => {
+  const disconnect = () => {
     stream.close();
+    typing.pause();
+  };
+  lifetime.ending.on(disconnect);
+  person.changing.on(composer.save);
+  listen(window, 'pagehide', () => {
     composer.save();
     outbox.leave();
-    typing.pause();
+    disconnect();
   });
 }
 

@@ -8,9 +8,9 @@ import { hashOf, randomName } from '../assist/hash.js';
 import { PATIENCE_MS, pause } from '../assist/patience.js';
 import { apiUrl, get, received, session } from './state/api.js';
 import { consent } from './state/consent.js';
-import { later } from './state/lifetime.js';
+import { later, lifetime, sleep } from './state/lifetime.js';
 import { page, withoutFolder } from './state/page.js';
-import { store } from './state/storage.js';
+import { store } from './state/store.js';
 import { byId, h } from './view/dom.js';
 import { media, playerClass, playerIn } from './view/media.js';
 
@@ -179,7 +179,7 @@ async function revalidate() {
 async function sweep() {
   await new Promise((resolve) => {
     received.on((value) => value?.messages && resolve(undefined));
-    later(resolve, REVALIDATE_MS);
+    sleep(REVALIDATE_MS).then(resolve);
   });
   const namesOfKept = async (/** @type {string[]} */ paths) => {
     const unknown = paths.filter((path) => !named.has(path));
@@ -222,6 +222,7 @@ function install() {
   later(revalidate, REVALIDATE_MS);
   received.on(rememberImages);
   consent.changed.on(followConsent);
+  lifetime.ending.on(() => client?.then((sharing) => sharing?.close()));
 
   media.showPicture = (image, url) => {
     started();

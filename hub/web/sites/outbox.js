@@ -3,7 +3,7 @@
 // The outbox is the browser's storage, where the chat keeps each answer until a hub confirms it. The open conversation sends its own, and
 // this page sends all others. Another tab may send the same answer: hubs recognise it by its number.
 
-import { isSentElsewhere, isUnwritten, mayDouble, nextPause, requestOf } from '../chat/core/retry.js';
+import { isSentElsewhere, isUnwritten, mayDouble, nextPause, requestOf, sessionOf } from '../chat/core/retry.js';
 import { Signal } from '../chat/core/signal.js';
 import { call, currentSession, isRefusal, RequestError } from './api.js';
 import { fetchProfile } from './profile.js';
@@ -53,7 +53,7 @@ async function send(key, answer) {
   const update = (/** @type {Partial<Answer>} */ changes) => stored(key) && store(key, { ...stored(key), ...changes });
   const request = requestOf(answer);
   // Hubs recognise an answer only for a while, and only in the session of its first attempt.
-  if (!request || mayDouble(answer, Date.now()) || (answer.triedAt && request.session !== currentSession())) {
+  if (!request || mayDouble(answer, Date.now()) || (answer.triedAt && sessionOf(answer) !== currentSession())) {
     update({ refusal: text(request ? 'perhaps-sent' : 'no-recipient') });
     return true;
   }

@@ -1,16 +1,21 @@
-// What a waiting message sends, when it is sent again, and when that could make a second message.
+// Says what an action of the outbox sends, when it is sent again, and when that could make a second message.
 
 import { cleanName } from './people.js';
 
 /**
- * @typedef {object} Pending A message that no hub has confirmed. Earlier pages have stored these, so the fields keep their names.
+ * @typedef {object} Pending This is a post or a change that no hub has confirmed. Browsers store it, so the fields keep their names.
  * @property {string} number By it hubs recognise the message.
  * @property {string} sid The id that it got while it was typed, if any.
  * @property {string} words
  * @property {boolean} isPrivate
+ * @property {string} [recipient] A private post goes to somebody of this name.
+ * @property {Change} [change] A post has none.
+ * @property {number} [user] This user has written it. It is 0 if the visitor was no user yet.
  * @property {[string, string][]} fields AtomJump's form, which the page of an older hub can send too after a failover.
  * @property {number} writtenAt
  * @property {number} triedAt The first attempt that may have arrived; 0: none.
+ * @property {number} [afterId] This was the id of the author's newest message at that attempt.
+ * @property {number} [heldBefore] So many of their messages waited for a moderator then.
  * @property {number} heldFor Seconds until the rate limit lets it pass.
  * @property {string} refusal
  * @property {boolean} hasFailed
@@ -18,6 +23,14 @@ import { cleanName } from './people.js';
  * @property {boolean} [isForApproval] A hub keeps it until a moderator decides.
  * @property {boolean} [hasLeft] It was taken along to another hub.
  * @property {Envelope} [envelope] An answer that was written in an inbox has one.
+ */
+
+/**
+ * @typedef {object} Change With a text it is an edit, with an emoji a reaction, and otherwise a deletion. It can be repeated without harm.
+ * @property {number} id This is the id of its message.
+ * @property {string} [text]
+ * @property {string} [emoji]
+ * @property {boolean} [isOn] The reaction is added, and not removed.
  */
 
 /**
@@ -41,7 +54,7 @@ export const isRetryable = (status) => status === 0 || status >= 500 || status =
  * Whether a hub has refused a message before anything was written.
  * @param {number} status
  */
-export const isUnwritten = (status) => [403, 429, 503].includes(status);
+export const isUnwritten = (status) => [401, 403, 429, 503].includes(status);
 
 /**
  * @param {number} lastMs
@@ -62,26 +75,55 @@ export const mayDouble = (message, now) => message.triedAt > 0 && now - message.
 export const userOf = (address) => Number(address.split(':')[1]) || 0;
 
 /**
- * Hubs recognise a message by its session, number and text, so an attempt of an earlier page and this request are one.
- * @param {Pending} message
- * @returns The session, and the `SendMessageRequest`; `null` for a private message that names no user.
+ * Returns the session of an action's first attempt. Hubs recognise a post by its session, number and text.
+ * @param {Pending} action
  */
-export function requestOf({ number, sid, fields }) {
-  const { ses, message, your_name: name = '', whisper_to: to = '', whisper_site: staff, reply_to: replyTo, clientremoteurl, general } = Object.fromEntries(fields);
+export const sessionOf = (action) => new Map(action.fields).get('ses');
+
+/**
+ * @param {Pending} action
+ * @param {string} name
+ * @param {string} value
+ */
+export function setField(action, name, value) {
+  action.fields = [...new Map(action.fields).set(name, value)];
+}
+
+/**
+ * Returns the API's request for an action, or `null` for a private post that names no user.
+ * @param {Pending} action
+ * @returns {{ method: string, route: string, body?: Record<string, unknown> } | null}
+ */
+export function requestOf({ number, sid, fields, change }) {
+  if (change?.emoji) {
+    return { method: change.isOn ? 'PUT' : 'DELETE', route: `messages/${change.id}/reactions/${encodeURIComponent(change.emoji)}` };
+  }
+  if (change) {
+    const route = `messages/${change.id}`;
+    return change.text === undefined ? { method: 'DELETE', route } : { method: 'PATCH', route, body: { text: change.text } };
+  }
+  const { message, your_name: name = '', whisper_to: to = '', whisper_site: staff, reply_to: replyTo, clientremoteurl, general } = Object.fromEntries(fields);
   const audience = to && to === staff ? { to_staff: true } : { to: userOf(to) };
   const body = {
     text: message, name: cleanName(name.replaceAll('%2B', '+').replaceAll('%25', '%')), idempotency_key: number, ...audience,
     reply_to: Number(replyTo) || 0, typing_id: Number(sid) || 0, page_url: clientremoteurl, general,
   };
-  return to && audience.to === 0 ? null : { session: ses, body };
+  return to && audience.to === 0 ? null : { method: 'POST', route: 'messages', body };
 }
 
 /**
- * What went to another hub long ago has been sent from there.
+ * Returns whether a change is done. An earlier attempt, or somebody else, may have removed what it removes.
+ * @param {Pending} action
+ * @param {number} status
+ */
+export const isSettled = (action, status) => status === 200 || (status === 404 && requestOf(action)?.method === 'DELETE');
+
+/**
+ * A post that went to another hub long ago has been sent from there. A change is not repeated, because it could undo a later one.
  * @param {Pending} message
  * @param {number} now
  */
-export const isSentElsewhere = (message, now) => Boolean(message.hasLeft) && mayDouble(message, now);
+export const isSentElsewhere = (message, now) => Boolean(message.hasLeft && (message.change || mayDouble(message, now)));
 
 /**
  * The outbox of a new page, in order.

@@ -1,19 +1,24 @@
-// Who the visitor is, and what they may do in this forum.
+// Knows who the visitor is, and what they may do in this forum. It ends the run when the hub says that they are somebody else.
 
 import { format, leavesOf } from '../core/format.js';
 import { cleanName, handleOf, isMadeUp } from '../core/people.js';
 import { Signal } from '../core/signal.js';
-import { get, identity, keepVisitor, post, refusalOf, session, setCookie, signedInSite } from './api.js';
+import { adoptSession, get, identity, insistOnUser, keepVisitor, post, refusalOf, session, sessionChanged, sessionRefused, setSession, signedInSite } from './api.js';
+import { isSessionChanging, newSession, queueLogout, setCookie } from './departure.js';
 import { feed, timeline } from './feed.js';
-import { listen, sleep } from './lifetime.js';
+import { later, listen, sleep } from './lifetime.js';
 import { field, page, text } from './page.js';
+import { person } from './person.js';
 import { site } from './site.js';
-import { forgetPerson, store } from './storage.js';
+import { store } from './store.js';
 
 /**
  * @typedef {import('../core/timeline.js').Message} Message
  * @typedef {object} Standing The hub's answer to `session`.
  * @property {number | null} user
+ * @property {number[]} [guests] The user has taken these guests' messages along.
+ * @property {boolean} [ended] A logout, a new password or an erasure has ended the session.
+ * @property {string} [logout_key]
  * @property {string} email
  * @property {string} name
  * @property {string} domain
@@ -38,17 +43,50 @@ let shownName = '';
 let requests = 0;
 let shownRequest = 0;
 
-/** @param {number} user */
-function setUser(user) {
-  if (account.user && user !== account.user) {
-    written.clear();
-    // Nothing private of the person before stays while the hub is asked.
-    timeline.replace(timeline.messages.filter((message) => !message.isPrivate && !site.status.desk));
-    feed.changed.emit([]);
+/** Returns the user whom the browser remembers for this session, or 0. */
+function rememberedUser() {
+  const [known, user] = store.get('user') ?? [];
+  return known === session() ? Number(user) : 0;
+}
+
+/**
+ * Returns what the hub's answer means for this run.
+ * @param {Standing} now
+ * @returns {'stays' | 'changes' | 'leaves'} After a change, the same human is at the browser, for example a guest who has logged in.
+ */
+function verdictOn(now) {
+  const before = account.standing;
+  const user = Number(now.user);
+  const isOther = Boolean(before?.user) && user !== before?.user;
+  // The website says who its user is, so their drafts stay when a session of single sign-on ends.
+  const hasEnded = now.ended && !signedInSite() && Boolean(before?.user || rememberedUser());
+  if (hasEnded || (before?.email && (isOther || !now.email))) {
+    return 'leaves';
+  }
+  return isOther || (before && !before.email && now.email) ? 'changes' : 'stays';
+}
+
+/** @param {Standing} now */
+function take(now) {
+  // Subscribers see what was written to the owners.
+  if (account.standing && account.standing.subscribed !== now.subscribed) {
     feed.reload();
   }
+  const user = Number(now.user);
+  account.standing = now;
   account.user = user;
+  insistOnUser(user);
+  if (now.email && !page.subject) {
+    store.set('account', user);
+  }
   store.set('user', user || store.get('user') ? [session(), user || null] : null);
+  // With an account one has the same name everywhere. Others keep theirs where this browser has forgotten it.
+  const isTaken = now.name && (now.email || signedInSite() || !account.name);
+  account.setName(isTaken ? (isMadeUp(now.name) ? '' : now.name) : account.name);
+  // Hubs refuse writes in a session that has ended.
+  if (now.ended && !signedInSite()) {
+    setSession(newSession());
+  }
 }
 
 /**
@@ -66,8 +104,6 @@ function isMentioned({ text: words, mentions }) {
 
 export const account = {
   changed: new Signal(),
-  /** Somebody has logged out, here or on another page of this browser. */
-  left: new Signal(),
   standing: /** @type {Standing | null} */ (null),
   user: 0,
   /** The name that was given; empty: none. */
@@ -79,27 +115,19 @@ export const account = {
     // Until the hub has answered, the draft and the waiting messages may be somebody else's.
     while (before) {
       const { value } = await get('session', [['ses', session()]]);
-      if (value) {
-        return Number(value.user) === before ? undefined : account.forget();
+      if (value && Number(value.user) === before) {
+        return;
+      }
+      if (value && !isSessionChanging()) {
+        person.leave({}, value.user ? session() : undefined);
       }
       await sleep(CHECK_AGAIN_MS);
     }
   },
 
-  /** The person has left, and all that the browser keeps of them goes. */
-  forget() {
-    forgetPerson();
-    if (!page.subject) {
-      store.set('account', null);
-    }
-    account.setName('');
-    account.left.emit();
-  },
-
   /** Takes what the browser remembers, so that nobody's own messages from another device are news to them. */
   restore() {
-    const [known, user] = store.get('user') ?? [];
-    account.user = known === session() ? Number(user) : 0;
+    account.user = rememberedUser();
     account.setName(field('your_name').value || store.get('name') || '');
   },
 
@@ -132,7 +160,7 @@ export const account = {
   },
 
   /** @param {Message} message */
-  mayChange: (message) => written.has(message.id) || (account.user > 0 && message.author.user === account.user),
+  mayChange: (message) => written.has(message.id) || (account.user > 0 && [account.user, ...account.standing?.guests ?? []].includes(message.author.user)),
 
   /**
    * Also as the guest that they were before they logged in.
@@ -149,30 +177,38 @@ export const account = {
     return !account.wrote(message) && (message.isPrivate || isMentioned(message) || Boolean(original && account.wrote(original)));
   },
 
+  /**
+   * Asks the hub who the visitor is. Resolves with whether this run knows that now.
+   * @returns {Promise<boolean>}
+   */
   async refresh() {
     const request = ++requests;
+    const asked = session();
     site.refresh();
     const { value } = await get('session', identity());
-    if (!value || typeof value !== 'object' || request < shownRequest) {
-      return;
+    if (!value || typeof value !== 'object') {
+      return false;
     }
-    shownRequest = request;
-    // Subscribers see what was written to the owners.
-    if (account.standing && account.standing.subscribed !== value.subscribed) {
-      feed.reload();
+    // A page that has slept may not have heard yet of a login on another one.
+    adoptSession();
+    if (asked !== session()) {
+      return account.refresh();
     }
-    const hasLeft = account.standing?.email && Number(value.user) !== account.standing.user;
-    account.standing = value;
-    if (hasLeft) {
-      account.forget();
+    if (request < shownRequest) {
+      return true;
     }
-    if (value.email && !page.subject) {
-      store.set('account', Number(value.user));
+    const verdict = verdictOn(value);
+    if (verdict === 'stays') {
+      shownRequest = request;
+      take(value);
+    } else if (isSessionChanging()) {
+      later(account.refresh, CHECK_AGAIN_MS);
+    } else if (verdict === 'leaves') {
+      person.leave({}, value.user ? asked : undefined);
+    } else {
+      person.change({ said: value.user || signedInSite() ? '' : text('logged-out') });
     }
-    setUser(Number(value.user));
-    // With an account one has the same name everywhere. Others keep theirs where this browser has forgotten it.
-    const isTaken = value.name && (value.email || signedInSite() || !account.name);
-    account.setName(isTaken ? (isMadeUp(value.name) ? '' : value.name) : account.name);
+    return verdict === 'stays';
   },
 
   /**
@@ -201,24 +237,19 @@ export const account = {
     return code === 'LOGGED_IN' ? '' : error || text('refused');
   },
 
-  /** Resolves with an error's text, or an empty one. */
-  async logOut() {
-    const answer = await post('logout.php', identity());
-    if (answer.status !== 200) {
-      return refusalOf(answer);
-    }
-    // A refresh notices by itself that an account has left.
-    if (!account.standing?.email) {
-      account.forget();
-    }
-    setUser(0);
-    account.setName('');
-    await account.refresh();
-    return '';
+  /**
+   * Logs this browser out at once. The hub hears of it as soon as it can.
+   * @param {import('./person.js').Handover} handover
+   */
+  logOut(handover) {
+    const key = account.standing?.logout_key;
+    queueLogout(key ? { key } : { ses: session() });
+    person.leave(handover);
   },
 };
 
 feed.changed.on(() => { shownName = timeline.messages.findLast(account.wrote)?.author.shown ?? ''; });
-// Another page of this browser has logged in or out.
+sessionRefused.on(account.refresh);
+sessionChanged.on(() => account.standing && account.refresh());
+// Another page of this browser has written for the first time, or logged in.
 listen(window, 'storage', ({ key }) => key === 'loop-chat/user' && store.get('user')?.[0] === session() && account.refresh());
-listen(document, 'visibilitychange', () => document.visibilityState === 'visible' && account.standing?.email && account.refresh());

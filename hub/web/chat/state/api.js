@@ -2,9 +2,10 @@
 
 import { Signal } from '../core/signal.js';
 import { shortened } from '../core/text.js';
-import { listen } from './lifetime.js';
+import { newSession, setCookie } from './departure.js';
+import { lifetime, withinRun } from './lifetime.js';
 import { field, page, text } from './page.js';
-import { keepStored, store, uniqueNumber } from './storage.js';
+import { keepStored, store } from './store.js';
 
 /**
  * @typedef {[string, string][]} Fields
@@ -15,11 +16,11 @@ import { keepStored, store, uniqueNumber } from './storage.js';
  * @property {number} waitSeconds When it wants to be asked again.
  * @property {string} [reason] The refusal's code.
  * @property {string} [challenge] The proof of work that it asks for.
+ * @property {number} [hubTime] The hub's clock showed these milliseconds.
  */
 
 /** A hub answers a write within half of this. */
 const TIMEOUT_MS = 20_000;
-const COOKIE_SECONDS = 3 * 365 * 86_400;
 /** The reasons for which the page has texts. */
 const DENIALS = ['CLOSED', 'BANNED', 'MUTED', 'ACCOUNTS_ONLY', 'BLOCKED', 'NAME', 'NEEDS_APPROVAL', 'INBOX_FULL', 'NEW_FORUM', 'HIDDEN'];
 const API = 'api/v1/';
@@ -34,19 +35,14 @@ let isVisitorKept = Boolean(knownSession()) || !page.options.has('widget');
 let refusal = null;
 /** @type {Answer | null} This is the same answer while the page's session of single sign-on has ended. A new token lifts it. */
 let lapse = null;
+/** The hub has confirmed that the session is this user's. */
+let user = 0;
 
 export const sessionChanged = new Signal();
+/** The hub has refused a request, because the session has ended or is another user's. */
+export const sessionRefused = new Signal();
 /** @type {Signal<any>} The JSON of each answer and event. */
 export const received = new Signal();
-
-/**
- * For the page's next load; the hub reads it.
- * @param {string} name
- * @param {string} value
- */
-export function setCookie(name, value) {
-  document.cookie = `${name}=${encodeURIComponent(value)}; path=/; max-age=${value ? COOKIE_SECONDS : 0}`;
-}
 
 export const session = () => field('ses').value;
 
@@ -67,6 +63,14 @@ export function setSession(id) {
   }
 }
 
+/**
+ * From now on the hub refuses requests that would be made as somebody else.
+ * @param {number} id
+ */
+export function insistOnUser(id) {
+  user = id;
+}
+
 export const hasActed = () => isVisitorKept;
 
 /** The visitor does more than read, so the browser has to know them again. */
@@ -85,7 +89,7 @@ export function keepVisitor() {
  */
 export function dropSession(sentence) {
   refusal = { status: 403, value: null, sentence, waitSeconds: 0 };
-  field('ses').value = uniqueNumber() + uniqueNumber();
+  field('ses').value = newSession();
   sessionChanged.emit();
 }
 
@@ -113,6 +117,14 @@ export function setSiteSession(site, id) {
     store.set(`subject/${site}`, page.subject);
   }
   setSession(id);
+}
+
+/** Goes on in the session that another page of this browser has stored, because it has written, logged in, or signed on. */
+export function adoptSession() {
+  if (store.get(sessionName)) {
+    setSession(store.get(sessionName));
+    keepVisitor();
+  }
 }
 
 /**
@@ -149,22 +161,26 @@ export function answerOf(status, body, header) {
     waitSeconds: Number(header('retry-after')) || 0,
     reason: problem?.code ?? header('loop-reason') ?? '',
     challenge: header('loop-challenge') ?? '',
+    hubTime: Date.parse(header('date') ?? '') || undefined,
   };
 }
 
 /**
- * Never rejects.
+ * Never rejects, and never resolves in a run that has ended.
  * @param {string} url
  * @param {RequestInit} [options]
  * @returns {Promise<Answer>}
  */
 async function request(url, options) {
   try {
-    const response = await fetch(url, { cache: 'no-store', signal: AbortSignal.timeout?.(TIMEOUT_MS), ...options });
+    const response = await withinRun(lifetime.hasEnded() ? Promise.reject() : fetch(url, { cache: 'no-store', signal: AbortSignal.timeout?.(TIMEOUT_MS), ...options }));
     // Whoever gives a password goes on under a new id.
     setSession(response.headers.get('loop-session'));
-    const answer = answerOf(response.status, await response.text(), (name) => response.headers.get(name));
+    const answer = answerOf(response.status, await withinRun(response.text()), (name) => response.headers.get(name));
     received.emit(answer.value);
+    if (answer.reason === 'SESSION_ENDED') {
+      sessionRefused.emit();
+    }
     // During an upgrade, a balancer may choose a hub that has no such route yet.
     return url.startsWith(API) && [404, 405].includes(answer.status) && !answer.reason ? { ...answer, status: 503, sentence: '' } : answer;
   } catch {
@@ -179,7 +195,7 @@ async function request(url, options) {
 export const apiUrl = (route, query) => `${API}${route}?${new URLSearchParams({ forum: page.forum, ...query })}`;
 
 /** @returns {Record<string, string>} */
-const callerHeaders = () => ({ 'loop-session': session(), ...(page.statedSite && { 'loop-site': page.statedSite }) });
+const callerHeaders = () => ({ 'loop-session': session(), ...(user && { 'loop-user': String(user) }), ...(page.statedSite && { 'loop-site': page.statedSite }) });
 
 /**
  * Reads from the API, in this forum.
@@ -196,18 +212,6 @@ export const readOfSite = (route, site) => request(`${API}${route}?${new URLSear
 
 /** What sharing has saved in this forum, for its owner. */
 export const readSavings = () => request(`assist/savings?${new URLSearchParams({ passcode: page.forum })}`, { headers: callerHeaders() });
-
-/**
- * Continues in a new session, because hubs refuse writes in one that has ended. Another page of this browser may have begun one already.
- * A session of single sign-on stays, because only the website's token can replace it.
- * @param {string} ended
- */
-export function replaceSession(ended) {
-  if (session() === ended && !signedInSite()) {
-    const stored = store.get(sessionName);
-    setSession(stored && stored !== ended ? stored : uniqueNumber() + uniqueNumber());
-  }
-}
 
 /**
  * Changes something through the API, in this forum. The request goes on when the page is left.
@@ -227,20 +231,12 @@ export async function write(method, route, body, headers, forum = page.forum) {
     }
     keepVisitor();
   }
-  const used = session();
-  const send = () => request(apiUrl(route, { forum }), {
+  return request(apiUrl(route, { forum }), {
     method,
     headers: Object.entries({ 'content-type': 'application/json', ...callerHeaders(), ...headers }).filter(([, value]) => value),
     body: body && JSON.stringify(body),
     keepalive: true,
   });
-  const answer = await send();
-  // A caller who names the session decides what follows its end.
-  if (answer.reason !== 'SESSION_ENDED' || headers?.['loop-session']) {
-    return answer;
-  }
-  replaceSession(used);
-  return session() === used ? answer : send();
 }
 
 /**
@@ -317,14 +313,3 @@ if (isVisitorKept) {
   keepStored();
 }
 setSession(knownSession() || session());
-// Another page of this browser has written, logged in, or signed on.
-listen(window, 'storage', () => {
-  if (signedInSite() && store.get(`subject/${signedInSite()}`) !== page.subject) {
-    // Somebody else is at this browser now.
-    window.history.replaceState(null, '', window.location.pathname + window.location.search);
-    window.location.reload();
-  } else if (store.get(sessionName)) {
-    setSession(store.get(sessionName));
-    keepVisitor();
-  }
-});

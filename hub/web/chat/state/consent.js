@@ -3,7 +3,7 @@
 import { prefersPrivacy } from '../../assist/privacy.js';
 import { Signal } from '../core/signal.js';
 import { listen } from './lifetime.js';
-import { keepStored, store } from './storage.js';
+import { keepStored, store } from './store.js';
 
 const NAME = 'shares';
 

@@ -1,7 +1,8 @@
 // Keeps what is being written. Each page has its own draft, so that no page overwrites or removes another's.
 
 import { keepVisitor } from './api.js';
-import { personStore, uniqueNumber } from './storage.js';
+import { personStore } from './storage.js';
+import { uniqueNumber } from './store.js';
 
 /**
  * @typedef {object} Draft Earlier pages have stored the first three fields, under the name `draft`.

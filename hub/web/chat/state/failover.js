@@ -2,12 +2,14 @@
 
 import { get, hasActed, keepVisitor, session, setSiteSession, signedInSite } from './api.js';
 import { connection } from './connection.js';
+import { queueLogout, waitingLogouts } from './departure.js';
 import { feed } from './feed.js';
 import { findOtherHub, moveTo, patienceMs, REACHED_WITHIN_MS, takeBrought, usableHubs } from './hubs.js';
 import { inbox } from './inbox.js';
-import { sleep } from './lifetime.js';
+import { lifetime, sleep } from './lifetime.js';
 import { withoutFolder } from './page.js';
-import { personStore, store, usePerson } from './storage.js';
+import { personStore, usePerson } from './storage.js';
+import { store } from './store.js';
 
 /**
  * @typedef {object} Unsent
@@ -33,12 +35,13 @@ async function learnHubs() {
   const { value } = await get('hubs.json', []);
   const listed = Array.isArray(value) ? value : failover.hubs;
   failover.hubs = usableHubs(listed);
+  lifetime.kept.hubs = failover.hubs;
   return listed;
 }
 
 export const failover = {
-  /** @type {string[]} Their addresses, this one's first. */
-  hubs: [],
+  /** These are their addresses, this one's first. */
+  hubs: lifetime.kept.hubs ?? [],
   hasLeft: false,
 
   /**
@@ -58,7 +61,7 @@ export const failover = {
     }
     connection.set('moving');
     const [read, readPlace] = [personStore.get('read'), personStore.get('read-place')];
-    const state = { ...await pack(), session: session(), site: signedInSite(), name: store.get('name'), read, readPlace, moves: moves + 1, isReader: !hasActed() };
+    const state = { ...await pack(), session: session(), site: signedInSite(), name: store.get('name'), read, readPlace, moves: moves + 1, isReader: !hasActed(), logouts: waitingLogouts() };
     failover.hasLeft = true;
     moveTo(hub + withoutFolder(window.location.pathname), state);
   },
@@ -71,6 +74,7 @@ export const failover = {
     const state = await takeBrought(learnHubs);
     if (state) {
       moves = state.moves;
+      state.logouts?.forEach(queueLogout);
       usePerson(state.subject ?? '');
       setSiteSession(state.site ?? '', state.session);
       if (!state.isReader) {

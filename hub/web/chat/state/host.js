@@ -10,7 +10,7 @@ import { listen } from './lifetime.js';
 import { outbox } from './outbox.js';
 import { page, tellParent, text } from './page.js';
 import { site } from './site.js';
-import { isStored, kept } from './storage.js';
+import { isStored, kept } from './store.js';
 import { unread } from './unread.js';
 
 let told = '';

@@ -11,11 +11,13 @@ import { Signal } from '../core/signal.js';
  * @property {Node} body This is the body as the hub has sent it.
  * @property {string} title
  * @property {Map<string, string>} unstored These values are meant for a storage that does not take them.
+ * @property {string[]} [hubs] With these, the next run can still leave a hub that is gone.
  * @property {any} [handover]
  */
 
 // The hub's linker provides these two.
 const linked = /** @type {ImportMeta & { kept?: Kept, restart: (kept: Kept) => void }} */ (import.meta);
+/** @type {Kept} */
 const kept = linked.kept ?? { body: document.body.cloneNode(true), title: document.title, unstored: new Map() };
 const controller = new AbortController();
 const { signal } = controller;
@@ -26,7 +28,7 @@ export const lifetime = {
   isFirst: !linked.kept,
   /** The previous run has left this for the page to go on with. */
   handover: kept.handover ?? {},
-  unstored: kept.unstored,
+  kept,
 
   hasEnded: () => signal.aborted,
 

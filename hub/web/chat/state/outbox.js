@@ -1,304 +1,338 @@
-// Messages on their way. Each is stored until a hub has confirmed it, and is sent in order and with the same number, so that it arrives once.
+// Sends the visitor's posts, edits, deletions and reactions, in order. Each of these *actions* is stored until it is done or discarded.
+//
+// An action is repeated while the hub is busy or away. One that is refused stays with the reason, and does not hold up the next.
 
-import { canSolve, solve } from '../core/proof.js';
-import { isRetryable, isUnwritten, mayDouble, nextPause, requestOf, restore } from '../core/retry.js';
+import { isRetryable, isUnwritten, mayDouble, nextPause, restore, sessionOf, setField } from '../core/retry.js';
 import { Signal } from '../core/signal.js';
 import { account } from './account.js';
-import { isAfterUpgrade, read, refusalOf, replaceSession, session, signedInSite, write } from './api.js';
+import { isAfterUpgrade, session, signedInSite } from './api.js';
 import { connection } from './connection.js';
+import { attempt, deliver, explain, lookUp } from './delivery.js';
 import { feed, timeline } from './feed.js';
 import { ownFrame } from './inbox.js';
 import { later } from './lifetime.js';
 import { field, text } from './page.js';
 import { site } from './site.js';
 import { personStore } from './storage.js';
+import { uniqueNumber } from './store.js';
 import { stream } from './stream.js';
 import { typing } from './typing.js';
 
-/** @typedef {import('../core/retry.js').Pending} Pending */
+/**
+ * @typedef {import('../core/retry.js').Pending} Pending
+ * @typedef {import('../core/retry.js').Change} Change
+ */
 
-const MESSAGES_MAX = 50;
+const ACTIONS_MAX = 50;
 /** A confirmed message that is not in the timeline by then is shown no longer. */
 const SHOWN_MS = 3000;
 /** Then a read shows whether the hub answers at all. */
 const LATE_MS = 2000;
 
 /** @type {Pending[]} */
-let messages = [];
+let actions = [];
 let isSending = false;
-/** The message that awaits its answer. Without a typing notice it has no id yet, so its event is recognised by the text. */
-let inFlight = /** @type {{ message: Pending, isPushed: boolean } | null} */ (null);
+/** This action awaits its answer. Without a typing notice a post has no id yet, so its event is recognised by the text. */
+let inFlight = /** @type {{ action: Pending, isPushed: boolean } | null} */ (null);
 let pauseMs = 0;
 let timer = 0;
 
 const isOffline = () => window.navigator?.onLine === false;
 
-/** @param {Pending} message */
-const save = (message) => personStore.set(`waiting/${message.number}`, message.isDone ? null : { envelope: ownFrame?.envelope, ...message });
+/** @param {Pending} action */
+const nameOf = (action) => `waiting/${action.number}`;
+
+/** @param {Pending} action */
+const store = (action) => personStore.set(nameOf(action), { envelope: ownFrame?.envelope, ...action });
 
 /**
- * @param {Pending} message
- * @param {string} name
- * @param {string} value
+ * Changes an action. One that another page has sent or discarded is not stored again.
+ * @param {Pending} action
+ * @param {Partial<Pending>} changes
  */
-function setField(message, name, value) {
-  message.fields = message.fields.map(([one, old]) => [one, one === name ? value : old]);
-}
-
-/**
- * @param {Pending} message
- * @param {string} [proof]
- * @param {string} [forum] It replaces the page's forum.
- * @returns {Promise<import('./api.js').Answer>}
- */
-async function attempt(message, proof = '', forum = undefined) {
-  const request = requestOf(message);
-  return request ? write('POST', 'messages', request.body, { 'loop-session': request.session, 'loop-proof': proof }, forum)
-    : { status: 400, value: null, sentence: text('no-recipient'), waitSeconds: 0 };
-}
-
-/**
- * A site that is being flooded asks new visitors for a proof of work. Without one, it keeps their messages for approval.
- * @param {Pending} message
- * @param {string} [forum] It replaces the page's forum.
- * @returns {Promise<import('./api.js').Answer>}
- */
-async function postWithProof(message, forum) {
-  const first = await attempt(message, canSolve() ? 'ask' : '', forum);
-  if (first.status === 404 && requestOf(message)?.body.reply_to) {
-    // The original was deleted meanwhile.
-    setField(message, 'reply_to', '');
-    return postWithProof(message, forum);
+function update(action, changes) {
+  Object.assign(action, changes);
+  if (personStore.get(nameOf(action))) {
+    store(action);
   }
-  if (first.reason === 'NOT_OF_TEAM' && !forum && !ownFrame && site.status.site) {
-    // A link has led to another visitor's conversation, in whose place the page shows this visitor's own.
-    return postWithProof(message, `${site.status.site}/chat`);
-  }
-  const second = first.challenge ? await attempt(message, await solve(first.challenge), forum) : first;
-  // The device was too slow for the challenge.
-  return second.challenge ? attempt(message, '', forum) : second;
 }
 
 /**
- * @param {Pending} message
- * @param {number} id 0: it waits for a moderator.
+ * @param {Pending} action
+ * @param {number} id This is a post's new id. It is 0 if the post waits for a moderator.
  */
-async function confirm(message, id) {
-  if (!id) {
+async function confirm(action, id) {
+  const isForApproval = !id && !action.change;
+  if (isForApproval) {
     await site.refresh();
   }
-  save(Object.assign(message, { isDone: true, isForApproval: !id, hasFailed: false, heldFor: 0, sid: String(id || '') }));
+  personStore.set(nameOf(action), null);
+  Object.assign(action, { isDone: true, isForApproval, hasFailed: false, heldFor: 0, sid: String(id || '') });
   pauseMs = 0;
-  if (id) {
+  if (action.change) {
+    feed.read().then(() => outbox.discard(action));
+  } else if (id) {
     account.noteWritten(id);
+    personStore.set('sent', Math.max(id, personStore.get('sent')));
     // Its event may never come: the stream can be dead, or a moderator fast.
     later(async () => {
       await (timeline.byId.has(id) || feed.read());
-      later(outbox.discard, SHOWN_MS, message);
+      later(outbox.discard, SHOWN_MS, action);
     }, stream.isLive ? LATE_MS : 0);
   }
-  outbox.confirmed.emit();
+  outbox.confirmed.emit(action);
 }
 
 /**
- * Continues after the session of a message has ended. Resolves with whether the message may be sent again in the new session.
- * @param {Pending} message
+ * @param {Pending} action
+ * @param {string} refusal
  */
-async function leaveSession(message) {
-  const ended = requestOf(message)?.session ?? '';
-  const wasLoggedIn = account.standing?.email || signedInSite() || ownFrame;
-  replaceSession(ended);
-  if (!wasLoggedIn) {
-    return session() !== ended;
-  }
-  // What they wrote under their account must not appear as a guest's.
-  outbox.warned.emit(text('logged-out'));
-  await account.refresh();
-  return false;
+function refuse(action, refusal) {
+  update(action, { refusal });
+  outbox.refused.emit(action);
 }
 
 /**
- * Returns the sentence that says why a message was refused.
- * @param {Pending} message
- * @param {import('./api.js').Answer} answer
+ * Holds up the outbox, until the next attempt.
+ * @param {Pending} action
  */
-function explain(message, answer) {
-  if (message.isPrivate && ['NO_VISITOR', 'NOT_FOUND'].includes(answer.reason ?? '')) {
-    return text('no-recipient');
-  }
-  return answer.reason === 'NO_VISITOR' ? text('desk-staff') : refusalOf(answer);
+function postpone(action, waitSeconds = 0) {
+  action.hasFailed = true;
+  pauseMs = 1000 * action.heldFor || nextPause(pauseMs, waitSeconds);
+  timer = later(flush, pauseMs);
+  connection.failed.emit();
 }
 
 /**
- * Stores that a message may arrive from now on.
- * @param {Pending} message
+ * Stores that an action may arrive from now on, and what a later search for it needs.
+ * @param {Pending} action
  */
-function noteAttempt(message) {
-  if (!message.triedAt) {
-    // Later attempts keep this session, or the hub would not recognise them.
-    setField(message, 'ses', session());
-    message.triedAt = Date.now();
+function noteAttempt(action) {
+  if (action.triedAt) {
+    return;
   }
-  save(message);
+  const afterId = Math.max(personStore.get('sent'), timeline.messages.findLast(account.wrote)?.id ?? 0);
+  // With the id of a typing notice that is older than the previous post, this post would stand before it.
+  if (Number(action.sid) < afterId) {
+    typing.withdraw(Number(action.sid));
+    action.sid = '';
+  }
+  setField(action, 'ses', session());
+  update(action, { triedAt: Date.now(), afterId, heldBefore: site.status.held });
 }
 
 /**
- * Resolves with whether the next message may go.
- * @param {Pending} message
- * @returns {Promise<boolean>}
+ * Settles a post whose earlier attempt the hubs would not recognise. One that has not arrived counts as untried again.
+ * @param {Pending} post
  */
-async function send(message) {
-  const [triedBefore, isDoubtful] = [message.triedAt, mayDouble(message, Date.now())];
-  if (isDoubtful && !message.sid) {
-    message.refusal = text('perhaps-sent');
-    return true;
+async function resolveDoubt(post) {
+  const arrival = await lookUp(post);
+  if (arrival === 'unanswered') {
+    postpone(post);
+  } else if (arrival === 'unclear') {
+    refuse(post, text('perhaps-sent'));
+  } else if (arrival === 'missing') {
+    update(post, { triedAt: 0, sid: '' });
+  } else {
+    await confirm(post, arrival);
   }
-  noteAttempt(message);
+}
+
+/**
+ * Settles an action that was written as another user, or before the page knew its user. Only a login takes a guest's actions along.
+ * @param {Pending} action
+ */
+async function resolveAuthor(action) {
+  if (!await account.refresh()) {
+    postpone(action);
+  } else if (action.user === account.user || account.standing?.email || (signedInSite() && account.user)) {
+    update(action, { user: account.user });
+  } else {
+    refuse(action, text(signedInSite() ? 'sign-on-ended' : 'logged-out'));
+  }
+}
+
+/** @param {Pending} action */
+async function send(action) {
+  const { triedAt } = action;
+  noteAttempt(action);
   const wasOffline = isOffline();
   const late = later(feed.read, LATE_MS);
-  // Hubs may have forgotten its key. It takes the id of its typing notice, so it has arrived if that message exists.
-  const answer = await (isDoubtful ? read(`messages/${message.sid}`) : postWithProof(message));
+  const answer = await deliver(action);
   clearTimeout(late);
   connection.note(answer);
-  if (isDoubtful && answer.status === 404) {
-    // It may also be held, or deleted, or have got another id.
-    message.refusal = text('perhaps-sent');
-    return true;
-  }
-  if (answer.value?.held || !(answer.value || isRetryable(answer.status))) {
+  const mayRetry = (isRetryable(answer.status) && !isAfterUpgrade(answer)) || answer.reason === 'SESSION_ENDED';
+  if (answer.value?.held || !(answer.value || mayRetry)) {
     // Others would go on seeing that the visitor types.
-    typing.withdraw(Number(message.sid));
+    typing.withdraw(Number(action.sid));
   }
-  if (answer.value?.held || answer.value?.id) {
-    await confirm(message, answer.value.id ?? 0);
-    return true;
+  if (answer.value) {
+    await confirm(action, action.change ? 0 : answer.value.id ?? 0);
+    return;
   }
-  if (answer.reason === 'SESSION_ENDED' && await leaveSession(message)) {
-    return send(Object.assign(message, { triedAt: 0, sid: '' }));
-  }
+
   if (answer.status === 403) {
     await site.refresh();
   }
-  if (!messages.includes(message)) {
-    return true;
-  }
-  if (!message.hasLeft && (isUnwritten(answer.status) || (!answer.status && wasOffline && isOffline()))) {
+  if (!action.hasLeft && (isUnwritten(answer.status) || (!answer.status && wasOffline && isOffline()))) {
     // This attempt cannot have arrived, so it does not count however long the outage lasts.
-    message.triedAt = triedBefore;
-    save(message);
+    update(action, { triedAt });
   }
-  message.heldFor = answer.status === 429 ? answer.waitSeconds : 0;
-  // An upgrade may take days, and other messages need not wait for it.
-  if (isRetryable(answer.status) && !isAfterUpgrade(answer)) {
-    message.hasFailed = true;
-    pauseMs = 1000 * message.heldFor || nextPause(pauseMs, answer.waitSeconds);
-    connection.failed.emit();
-    return false;
+  action.heldFor = answer.status === 429 ? answer.waitSeconds : 0;
+  if (mayRetry) {
+    postpone(action, answer.waitSeconds);
+  } else {
+    refuse(action, explain(action, answer));
   }
-  message.refusal = explain(message, answer);
-  save(message);
-  return true;
 }
 
+/**
+ * Brings the oldest open action one step further.
+ * @param {Pending} action
+ */
+async function advance(action) {
+  // Another page of this browser may have sent it, or tried to.
+  const stored = personStore.get(nameOf(action));
+  if (!stored) {
+    outbox.discard(action);
+    return;
+  }
+  Object.assign(action, stored, { hasFailed: action.hasFailed });
+  if (action.refusal) {
+    return;
+  }
+  if (action.user && action.user !== account.standing?.user) {
+    await resolveAuthor(action);
+  } else if (isDoubtful(action)) {
+    await resolveDoubt(action);
+  } else {
+    await send(action);
+  }
+}
+
+/** @param {Pending} action */
+const isDoubtful = (action) => !action.change && (mayDouble(action, Date.now()) || (action.triedAt > 0 && sessionOf(action) !== session()));
+
+const nextOpen = () => actions.find((action) => !action.isDone && !action.refusal);
+
 async function flush() {
-  clearTimeout(timer);
   outbox.changed.emit();
   if (isSending) {
     return;
   }
   isSending = true;
-  const next = () => messages.find((message) => !message.isDone && !message.refusal);
-  for (let message = next(); message; message = next()) {
-    inFlight = { message, isPushed: false };
-    const goesOn = await send(message);
+  clearTimeout(timer);
+  timer = 0;
+  for (let action = nextOpen(); action && !timer; action = nextOpen()) {
+    inFlight = { action, isPushed: false };
+    await advance(action);
     inFlight = null;
     outbox.changed.emit();
-    if (!goesOn) {
-      timer = later(flush, pauseMs);
-      break;
-    }
   }
   isSending = false;
 }
 
+/** @param {Omit<Pending, 'writtenAt'>} action */
+function append(action) {
+  // Stored actions are ordered by this time, so no two may have the same.
+  const writtenAt = Math.max(Date.now(), (actions.at(-1)?.writtenAt || 0) + 1);
+  const pending = { ...action, writtenAt, user: account.standing?.user ?? 0 };
+  actions.push(pending);
+  store(pending);
+  flush();
+}
+
+const UNTRIED = { triedAt: 0, heldFor: 0, refusal: '', hasFailed: false, isDone: false };
+
 export const outbox = {
   changed: new Signal(),
+  /** @type {Signal<Pending>} */
   confirmed: new Signal(),
-  /** @type {Signal<string>} It carries a sentence for the author. */
-  warned: new Signal(),
+  /** @type {Signal<Pending>} */
+  refused: new Signal(),
 
-  unsent: () => messages.filter((message) => !message.isDone),
+  unsent: () => actions.filter((action) => !action.isDone),
 
-  isFull: () => outbox.unsent().length >= MESSAGES_MAX,
+  isFull: () => outbox.unsent().length >= ACTIONS_MAX,
 
-  /** Those that the timeline does not show. A message may be pushed before its author is answered. */
+  /** Returns the actions that the timeline does not show. A post may be pushed before its author is answered. */
   unseen() {
-    const isShown = (/** @type {Pending} */ message) => timeline.byId.has(Number(message.sid)) || (message === inFlight?.message && inFlight.isPushed);
-    messages = messages.filter((message) => !(message.isDone && isShown(message)));
-    return messages.filter((message) => !isShown(message));
+    const isShown = (/** @type {Pending} */ action) => timeline.byId.has(Number(action.sid)) || (action === inFlight?.action && inFlight.isPushed);
+    actions = actions.filter((action) => !(action.isDone && isShown(action)));
+    return actions.filter((action) => !isShown(action));
   },
 
-  /** @param {Pick<Pending, 'number' | 'sid' | 'words' | 'isPrivate' | 'fields'>} message */
-  add(message) {
-    // Stored messages are ordered by this time, so no two may have the same.
-    const writtenAt = Math.max(Date.now(), (messages.at(-1)?.writtenAt || 0) + 1);
-    const pending = { ...message, writtenAt, triedAt: 0, heldFor: 0, refusal: '', hasFailed: false, isDone: false };
-    messages.push(pending);
-    save(pending);
-    flush();
-  },
+  /**
+   * Returns the changes of a message that are on their way, the oldest first.
+   * @param {number} id
+   */
+  changesOf: (id) => actions.flatMap(({ change, refusal }) => (change?.id === id && !refusal ? [change] : [])),
 
-  /** @param {Pending} message */
-  resend(message) {
+  /** @param {Pick<Pending, 'number' | 'sid' | 'words' | 'isPrivate' | 'recipient' | 'fields'>} post */
+  add: (post) => append({ ...post, ...UNTRIED }),
+
+  /**
+   * @param {Change} change
+   * @param {string} words The page shows these if the change fails.
+   */
+  change: (change, words) => append({ number: uniqueNumber(), sid: '', words, isPrivate: false, fields: [], change, ...UNTRIED }),
+
+  /**
+   * Puts a refused action at the end of the outbox.
+   * @param {Pending} action
+   */
+  resend(action) {
+    outbox.discard(action);
     // The name may have been the reason.
-    setField(message, 'your_name', field('your_name').value);
-    save(Object.assign(message, { refusal: '', triedAt: 0 }));
-    flush();
+    setField(action, 'your_name', field('your_name').value);
+    append({ ...action, ...UNTRIED });
   },
 
-  /** @param {Pending} message */
-  discard(message) {
-    personStore.set(`waiting/${message.number}`, null);
-    messages = messages.filter((one) => one !== message);
+  /** @param {Pending} action */
+  discard(action) {
+    personStore.set(nameOf(action), null);
+    actions = actions.filter((one) => one !== action);
     outbox.changed.emit();
   },
 
-  /** What waits, to be taken to another hub. What stays here is sent again only if it is surely recognised. */
+  /** Returns what waits, to be taken to another hub. What stays here is sent again only if it is surely recognised. */
   pack() {
-    const packed = outbox.unsent().map((message) => ({ ...message }));
-    outbox.unsent().forEach((message) => save(Object.assign(message, { triedAt: message.triedAt || Date.now(), hasLeft: true })));
+    const packed = outbox.unsent().map((action) => ({ ...action }));
+    outbox.unsent().forEach((action) => {
+      noteAttempt(action);
+      update(action, { hasLeft: true });
+    });
     return packed;
   },
 
-  /** @param {Pending[]} brought From the page of another hub. */
+  /** @param {Pending[]} brought The page of another hub has sent these along. */
   start(brought) {
-    const names = personStore.names(/^waiting\/\d+$/);
-    messages = restore(names.flatMap((name) => personStore.get(name) ?? []), brought, Date.now());
-    names.forEach((name) => personStore.set(name, null));
-    messages.forEach(save);
+    const stored = personStore.names(/^waiting\/\d+$/).flatMap((name) => personStore.get(name) ?? []);
+    actions = restore(stored, brought, Date.now());
+    stored.filter(({ number }) => !actions.some((action) => action.number === number)).forEach(outbox.discard);
+    actions.forEach(store);
     flush();
   },
 
-  /** The page is left, and gets no more answers. What has arrived before is recognised by its number. */
+  /** The page is left, and gets no more answers. Requests could overtake one another, so only the oldest action goes. */
   leave() {
-    const due = outbox.unsent().filter((one) => !isOffline() && !one.refusal && !mayDouble(one, Date.now()));
-    // These requests can overtake one another. An inbox sends later and failed answers itself, in order.
-    for (const message of ownFrame?.envelope ? due.slice(0, 1).filter((one) => !one.hasFailed) : due) {
-      noteAttempt(message);
-      attempt(message);
+    const action = nextOpen();
+    // An inbox sends failed answers itself.
+    const isDue = action && !isOffline() && !isDoubtful(action) && !(ownFrame?.envelope && action.hasFailed);
+    if (isDue && personStore.get(nameOf(action)) && (!action.user || action.user === account.standing?.user)) {
+      noteAttempt(action);
+      attempt(action);
     }
   },
 };
 
 feed.changed.on((arrived) => {
-  if (inFlight && !inFlight.message.sid) {
+  if (inFlight && !inFlight.action.sid && !inFlight.action.change) {
     // A new visitor learns their user id only after their first message, so the text alone must identify that one.
     const candidates = account.user ? arrived.filter(account.wrote) : arrived;
-    inFlight.isPushed ||= candidates.some((one) => one.text === inFlight?.message.words);
+    inFlight.isPushed ||= candidates.some((one) => one.text === inFlight?.action.words);
   }
 });
-
-account.left.on(() => messages.forEach(outbox.discard));
 
 connection.restored.on(() => {
   pauseMs = 0;
@@ -307,6 +341,6 @@ connection.restored.on(() => {
 
 site.changed.on(() => {
   if (!site.status.held) {
-    messages.filter((message) => message.isForApproval).forEach(outbox.discard);
+    actions.filter((action) => action.isForApproval).forEach(outbox.discard);
   }
 });

@@ -1,5 +1,8 @@
 // What the hub has written into the page: its forum, its texts, and the form that AtomJump's scripts know.
 
+import { lifetime } from './lifetime.js';
+
+
 /**
  * @typedef {object} Variables
  * @property {{ uniqueFeedbackId: string, myMachineUser: string }} ajFeedback
@@ -55,8 +58,14 @@ export const page = {
   /** Where the visitor's conversation is, by a link or by the widget: in an `account`, or behind the `site`'s own login. */
   login: secrets.get('login') ?? '',
   /** Whom the page's token names; empty: nobody. */
-  subject: subjectOf(secrets.get('token') ?? ''),
+  subject: /** @type {string} */ (lifetime.handover.subject ?? subjectOf(secrets.get('token') ?? '')),
 };
+
+/** Takes the secrets out of the page's address, so that no later run or reload uses them. */
+export function dropSecrets(keepsToken = true) {
+  const { pathname, search } = window.location;
+  window.history.replaceState(null, '', pathname + search + (keepsToken && page.token ? `#token=${page.token}` : ''));
+}
 
 /** A forum gets its title with its first message, and only its page tells it. Empty: the hub has not answered. */
 export async function fetchTitle() {
@@ -71,6 +80,10 @@ export async function fetchTitle() {
 /** @param {string} name */
 export const field = (name) => /** @type {HTMLInputElement} */ (form.elements.namedItem(name));
 
+// The hub has filled these in from the cookies of the page's first person.
+if (!lifetime.isFirst) {
+  ['your_name', 'email', 'ses'].forEach((name) => { field(name).value = ''; });
+}
 // Links in mails keep a query only if the widget has found it fit for others to see.
 if (page.options.get('canonical')) {
   field('clientremoteurl').value = `${page.options.get('canonical')}#canonical`;
@@ -132,7 +145,7 @@ export function onThisHub(address) {
  * @param {object} news
  */
 export function tellParent(news) {
-  if (page.isFramed) {
+  if (page.isFramed && !lifetime.hasEnded()) {
     window.parent.postMessage(news, '*');
   }
 }

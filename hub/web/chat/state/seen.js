@@ -45,5 +45,4 @@ export function noteSeen(messages) {
 export function reportSeen() {
   site.changed.on(tellSoon);
   connection.restored.on(tellSoon);
-  account.left.on(() => seen.clear());
 }

@@ -1,12 +1,14 @@
 // What the forum's site says: who its staff are, what is pinned, and whether the visitor may write. Also single sign-on.
 
-import { isRetryable, nextPause } from '../core/retry.js';
+import { isRetryable } from '../core/retry.js';
 import { Signal } from '../core/signal.js';
-import { get, hasActed, keepVisitor, localRefusal, refusalOf, session, sessionChanged, setCookie, setSignOnEnded, setSiteSession, signedInSite, write } from './api.js';
+import { get, hasActed, keepVisitor, localRefusal, refusalOf, session, sessionChanged, setSignOnEnded, setSiteSession, signedInSite, write } from './api.js';
+import { forgetInForums, queueLogout, sendLogouts, setCookie, whileSessionChanges } from './departure.js';
 import { feed } from './feed.js';
 import { every, later, sleep } from './lifetime.js';
 import { page, tellParent, text } from './page.js';
-import { forgetPerson, store } from './storage.js';
+import { person } from './person.js';
+import { store } from './store.js';
 import { stream } from './stream.js';
 
 /**
@@ -58,10 +60,11 @@ function refreshSoon() {
 }
 
 /**
+ * Makes a request that the hub answers whoever the session's user is.
  * @param {object} action
  * @param {string} [asWhom]
  */
-const ask = (action, asWhom = session()) => write('POST', 'site', { action }, { 'loop-session': asWhom });
+const ask = (action, asWhom = session()) => write('POST', 'site', { action }, { 'loop-session': asWhom, 'loop-user': '' });
 
 const slot = page.forum.split('/')[0];
 /** Who was signed on here last, as this page began. */
@@ -96,26 +99,15 @@ async function isGuestHere() {
   return Boolean(status?.desk && status.has_conversation) && (await get('session', [['ses', session()]])).value?.email === '';
 }
 
-/**
- * Logs a session out, and repeats that until a hub has answered.
- * @param {string} ses
- */
-async function endSession(ses, pauseMs = 0) {
-  const answer = await fetch('logout.php', { method: 'POST', body: new URLSearchParams({ ses, no_cookie: '1' }), keepalive: true }).catch(() => null);
-  if (isRetryable(answer?.status ?? 0)) {
-    const next = nextPause(pauseMs, 0);
-    later(endSession, next, ses, next);
-  }
-}
-
 /** A desk's page that was loaded after somebody signed on, and lacks their token, says that they have logged out of the site. */
 function forgetFormer() {
   const isLater = Number(page.options.get('since')) > former.at;
   if (!former.session || former.subject === page.subject || !site.status.desk || !isLater || site.signInError) {
     return;
   }
-  endSession(former.session);
-  forgetPerson(former.subject, slot);
+  queueLogout({ ses: former.session });
+  sendLogouts();
+  forgetInForums(former.subject, slot);
   if (store.get(`session/${slot}`) === former.session) {
     ['session', 'subject', 'signed-on'].forEach((name) => store.set(`${name}/${slot}`, null));
   }
@@ -149,6 +141,7 @@ export const site = {
   /** @param {number | undefined} user */
   roleOf: (user) => site.status.staff.find((one) => one.user_id === user)?.role ?? '',
 
+  /** Resolves with whether the hub has answered. */
   async refresh() {
     const number = ++requests;
     const status = (await ask({ status: {} })).value?.status;
@@ -166,6 +159,7 @@ export const site = {
       forgetFormer();
       site.changed.emit();
     }
+    return Boolean(status);
   },
 
   follow() {
@@ -184,7 +178,7 @@ export const site = {
    */
   async ask(action) {
     keepVisitor();
-    const answer = localRefusal() ?? await ask(action);
+    const answer = localRefusal() ?? await write('POST', 'site', { action });
     return { reply: answer.value, error: answer.value ? '' : refusalOf(answer) };
   },
 
@@ -202,9 +196,6 @@ export const site = {
   async resume() {
     keepVisitor();
     const answer = await ask({ resume: { token: page.resumeToken } });
-    if (answer.value) {
-      sessionChanged.emit();
-    }
     return answer.value ? '' : answer.status === 401 ? text('resume-void') : refusalOf(answer);
   },
 
@@ -231,7 +222,7 @@ export const site = {
       return refusalOf(answer);
     }
     setSiteSession(slot, answer.value.session);
-    forgetPerson('', slot);
+    forgetInForums('', slot);
     store.set('name', null);
     setCookie('your_name', '');
     return '';
@@ -245,20 +236,30 @@ export const site = {
       setSiteSession(slot, own);
       return null;
     }
-    const answer = await askSignIn(store.get(`session/${slot}`) ?? '');
-    if (answer.value) {
-      store.set(`signed-on/${slot}`, Date.now());
-      setSiteSession(slot, answer.value.session);
-    }
-    return answer;
+    const { token } = page;
+    return whileSessionChanges(async () => {
+      const answer = await askSignIn(store.get(`session/${slot}`) ?? '');
+      if (answer.value) {
+        store.set(`signed-on/${slot}`, Date.now());
+        setSiteSession(slot, answer.value.session);
+      }
+      person.shownToken = isRetryable(answer.status) ? '' : token;
+      return answer;
+    });
   },
 
   async signIn() {
-    if (!page.token) {
+    const { handover } = person;
+    if (handover.site) {
+      setSiteSession(handover.site, ownSession());
+      person.shownToken = handover.token ?? '';
+    }
+    // Only a new token renews a session that has ended.
+    if (!page.token || page.token === person.shownToken) {
       return;
     }
     // Signing in with that session would take its conversation along, so that waits until the visitor says that it is theirs.
-    site.guest = await isGuestHere() ? session() : '';
+    site.guest = !handover.site && await isGuestHere() ? session() : '';
     const answer = await site.showToken();
     if (!answer || answer.value) {
       return;

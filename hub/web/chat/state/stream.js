@@ -5,7 +5,7 @@
 import { Signal } from '../core/signal.js';
 import { apiUrl, received, session } from './api.js';
 import { later, listen } from './lifetime.js';
-import { uniqueNumber, windowStore } from './storage.js';
+import { uniqueNumber, windowStore } from './store.js';
 
 /**
  * @typedef {object} ForumEvent As in `forum.proto`.

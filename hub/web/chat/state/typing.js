@@ -7,7 +7,7 @@ import { account } from './account.js';
 import { write } from './api.js';
 import { feed } from './feed.js';
 import { later } from './lifetime.js';
-import { uniqueNumber } from './storage.js';
+import { uniqueNumber } from './store.js';
 
 /** @typedef {{ id: number, isPaused: boolean, isOver: boolean }} Notice */
 

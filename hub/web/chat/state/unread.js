@@ -6,7 +6,7 @@ import { account } from './account.js';
 import { get, identity } from './api.js';
 import { feed, timeline } from './feed.js';
 import { inbox } from './inbox.js';
-import { listen } from './lifetime.js';
+import { lifetime, listen } from './lifetime.js';
 import { page } from './page.js';
 import { personStore } from './storage.js';
 
@@ -25,7 +25,7 @@ let lookedUp = 0;
 /** Earlier pages stored only the id, whose time the hub tells. The widget passes one too, for frames that get no storage. */
 function storedMarker() {
   const place = personStore.get('read-place');
-  const read = personStore.get('read') ?? (place ? null : page.options.get('read'));
+  const read = personStore.get('read') ?? (place || !lifetime.isFirst ? null : page.options.get('read'));
   if (read === '0') {
     return START;
   }
@@ -156,5 +156,4 @@ export const unread = {
 
 feed.changed.on(unread.update);
 account.changed.on(unread.update);
-account.left.on(() => { unread.marker = null; });
 listen(window, 'storage', ({ key }) => key?.endsWith('/read-place') && unread.reload());

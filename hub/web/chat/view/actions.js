@@ -1,10 +1,10 @@
 // What a reader does with a message, by pointer or keyboard. One toolbar moves to the message in question.
 
 import { account } from '../state/account.js';
-import { react, remove } from '../state/changes.js';
 import { feed, timeline } from '../state/feed.js';
 import { inbox } from '../state/inbox.js';
 import { later } from '../state/lifetime.js';
+import { outbox } from '../state/outbox.js';
 import { page, text } from '../state/page.js';
 import { site } from '../state/site.js';
 import { composer, recipientOf } from './composer.js';
@@ -40,13 +40,12 @@ function linkTo({ id }) {
 }
 
 /**
- * Shows why a change has failed, below its message.
+ * Shows an error below a message.
  * @param {Message} message
- * @param {string} error Empty: it has not.
+ * @param {string} error Empty: there is none.
  */
 function report(message, error) {
   const item = list.elementOf(message.id);
-  item?.classList.remove('busy');
   item?.querySelector('.refusal')?.remove();
   if (error && item) {
     item.appendChild(h('p', { className: 'refusal' }, error)).setAttribute('role', 'alert');
@@ -56,13 +55,11 @@ function report(message, error) {
   }
 }
 
-/**
- * @param {Message} message
- * @param {() => Promise<string>} change
- */
-async function perform(message, change) {
-  list.elementOf(message.id)?.classList.add('busy');
-  report(message, await change());
+/** Marks the messages that have a change on its way. */
+function markBusy() {
+  for (const item of /** @type {HTMLCollectionOf<HTMLElement>} */ (messages.children)) {
+    item.classList.toggle('busy', outbox.changesOf(Number(item.dataset.id)).length > 0);
+  }
 }
 
 /**
@@ -70,8 +67,9 @@ async function perform(message, change) {
  * @param {string} emoji
  */
 function toggleReaction(message, emoji) {
-  const isOn = message.reactions.some((reaction) => reaction.emoji === emoji && reaction.users.includes(account.user));
-  perform(message, () => react(message, emoji, !isOn));
+  const isShown = message.reactions.some((reaction) => reaction.emoji === emoji && reaction.users.includes(account.user));
+  const isOn = outbox.changesOf(message.id).findLast((change) => change.emoji === emoji)?.isOn ?? isShown;
+  composer.change(message, { emoji, isOn: !isOn });
 }
 
 /** @param {Message} message */
@@ -150,7 +148,7 @@ async function click({ target }) {
     askDeletion(!isConfirmed);
     if (isConfirmed) {
       scroller.focus({ preventScroll: true });
-      perform(message, () => remove(message));
+      composer.change(message);
     }
   }
 }
@@ -196,6 +194,7 @@ export function startActions() {
       linked = 0;
     }
   });
+  [outbox.changed, list.drawn].forEach((signal) => signal.on(markBusy));
   // The forum's own page does not show a private conversation to all of the team.
   permalink.hidden = inbox.isPrivate;
   picker.append(...QUICK.map((emoji) => Object.assign(button('emoji', () => {}, emoji), { value: emoji, tabIndex: -1 })));

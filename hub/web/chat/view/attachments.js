@@ -5,7 +5,7 @@ import { isRetryable, nextPause } from '../core/retry.js';
 import { Signal } from '../core/signal.js';
 import { answerOf, refusalOf, session } from '../state/api.js';
 import { connection } from '../state/connection.js';
-import { later } from '../state/lifetime.js';
+import { later, lifetime, withinRun } from '../state/lifetime.js';
 import { onThisHub, text } from '../state/page.js';
 import { button, byId, h, icon } from './dom.js';
 
@@ -151,7 +151,7 @@ async function add(file) {
   show(upload, progress);
   // A large file of another kind is not even read.
   const source = file.type.startsWith('image/') || file.size < BYTES_MAX ? await dataUrl(file) : '';
-  const image = await load(source);
+  const image = await withinRun(load(source));
   if (!image) {
     fail(upload, text('not-a-picture', file.name));
     return;
@@ -227,4 +227,5 @@ export const attachments = {
   },
 };
 
+lifetime.ending.on(() => uploads.forEach((upload) => upload.request?.abort()));
 connection.restored.on(() => uploads.filter((upload) => upload.timer).forEach(send));

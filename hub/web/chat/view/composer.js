@@ -5,7 +5,6 @@
 import { handleOf } from '../core/people.js';
 import { compose, decompose, lengthOf } from '../core/text.js';
 import { account } from '../state/account.js';
-import { edit } from '../state/changes.js';
 import { loadDraft, saveDraft } from '../state/drafts.js';
 import { timeline } from '../state/feed.js';
 import { inbox } from '../state/inbox.js';
@@ -120,19 +119,6 @@ function show(kept) {
   showContext();
 }
 
-/** @param {Editing} edited */
-async function saveEdit(edited) {
-  entry.readOnly = true;
-  say(notice, text('saving'));
-  const error = await edit(edited.message, words());
-  entry.readOnly = false;
-  say(notice, error, true);
-  // After an error the text stays in the field.
-  if (!error && editing === edited) {
-    show(edited.draft);
-  }
-}
-
 function commit() {
   closeSuggestions();
   rested();
@@ -143,19 +129,22 @@ function commit() {
     say(notice, text('sends-after-upload'));
   } else if (room() < 0) {
     say(notice, text('too-long', -room()), true);
-  } else if (entry.readOnly || !(editing || words().trim())) {
+  } else if (!words().trim()) {
     // There is nothing to send.
-  } else if (editing) {
-    saveEdit(editing);
   } else if (outbox.isFull()) {
     say(notice, text('outbox-full'), true);
+  } else if (editing) {
+    outbox.change({ id: editing.message.id, text: words() }, words());
+    say(notice, '');
+    show(editing.draft);
+    saveDraft(draft());
   } else {
     // The recipient is fixed now, and must not change while the message is on its way.
     const { number, sid } = typing.finish();
     const reply = replyTo && { reply_to: String(replyTo.id), reply_name: replyTo.name };
     const answer = inbox.isPrivate ? { whisper_to: `:${inbox.visitor}` } : null;
     const fields = formFields({ typing: 'off', msg_id: number, message: words(), ...reply, ...answer });
-    outbox.add({ number, sid, words: words(), isPrivate: Boolean(whisperTo), fields });
+    outbox.add({ number, sid, words: words(), isPrivate: Boolean(whisperTo), recipient: whisperTo?.name, fields });
     say(notice, '');
     show({ text: '', whisperTo, pictures: [] });
     saveDraft(draft());
@@ -238,6 +227,19 @@ export const composer = {
     entry.setSelectionRange(entry.value.length, entry.value.length);
   },
 
+  /**
+   * Sends a deletion or a reaction.
+   * @param {Message} message
+   * @param {{ emoji?: string, isOn?: boolean }} [reaction]
+   */
+  change(message, reaction) {
+    if (outbox.isFull()) {
+      say(notice, text('outbox-full'), true);
+    } else {
+      outbox.change({ id: message.id, ...reaction }, excerptOf(message));
+    }
+  },
+
   /** @param {string} sentence An error that belongs to no other place. */
   complain: (sentence) => say(notice, sentence, true),
 };
@@ -314,8 +316,8 @@ attachments.refused.on((sentence) => {
   say(notice, sentence, true);
 });
 
-outbox.warned.on((sentence) => say(notice, sentence, true));
-account.left.on(() => show(null));
+// A refused change stands at the end of the list, which may be out of view.
+outbox.refused.on(({ change, refusal }) => change && say(notice, refusal, true));
 
 byId('to-owners').addEventListener('click', () => composer.whisper(owners));
 byId('whisper-cancel').addEventListener('click', () => composer.whisper(null));

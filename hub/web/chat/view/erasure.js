@@ -68,7 +68,6 @@ export async function eraseSelf() {
   if (error) {
     return [error];
   }
-  account.forget();
-  byId('erasure').removeAttribute('open');
-  return [await account.logOut(), text(reply.pending ? 'still-deleting' : 'erased')];
+  account.logOut({ said: text(reply.pending ? 'still-deleting' : 'erased'), isInSettings: true });
+  return [''];
 }

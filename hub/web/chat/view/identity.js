@@ -3,8 +3,10 @@
 
 import { account } from '../state/account.js';
 import { read } from '../state/api.js';
+import { whileSessionChanges } from '../state/departure.js';
 import { listen } from '../state/lifetime.js';
-import { form, page, text } from '../state/page.js';
+import { dropSecrets, form, page, text } from '../state/page.js';
+import { person } from '../state/person.js';
 import { site } from '../state/site.js';
 import { personStore } from '../state/storage.js';
 import { button, byId, h, say } from './dom.js';
@@ -24,6 +26,13 @@ function notice(id, sentence, buttons) {
     show: (isShown) => isShown === box.isConnected || scroll.keep(() => (isShown ? byId('contact').before(box) : box.remove())),
     /** @param {string} error */
     complain: (error) => scroll.keep(() => say(said, error, true)),
+    /** @param {() => Promise<string>} request It makes the visitor another user, or resolves with why it has not. */
+    take(request) {
+      return whileSessionChanges(async () => {
+        const error = await request();
+        return error ? this.complain(error) : person.change();
+      });
+    },
   };
 }
 
@@ -39,35 +48,26 @@ function known() {
 const hasLinkedMessage = async () => Boolean(Number(page.options.get('mid')) && (await read(`messages/${Number(page.options.get('mid'))}`)).value);
 
 async function offerResume() {
-  const { pathname, search } = window.location;
-  window.history.replaceState(null, '', pathname + search + (page.token && `#token=${page.token}`));
-  const held = new AbortController();
+  dropSecrets();
+  let isSettled = false;
   const settle = () => {
-    held.abort();
+    isSettled = true;
     offer.show(false);
   };
-  const resume = button('', async () => {
-    const isHeir = site.status.signed_in || account.standing?.email;
-    const error = await site.resume();
-    offer.complain(error);
-    if (!error && isHeir) {
-      window.location.reload();
-    } else if (!error) {
-      settle();
-      await account.refresh();
-    }
-  }, text('resume-confirm'));
+  const resume = button('', () => offer.take(site.resume), text('resume-confirm'));
   const offer = notice('resume', text('resume-offer'), [resume, button('link', settle, text('close'))]);
 
   // A message that is sent before the answer would be a new guest's.
   const hold = (/** @type {Event} */ event) => {
-    if (event instanceof KeyboardEvent ? event.key === 'Enter' && !event.shiftKey && event.target === byId('message') : event.target === form) {
+    const isSending = event instanceof KeyboardEvent ? event.key === 'Enter' && !event.shiftKey && event.target === byId('message') : event.target === form;
+    if (isSending && !isSettled) {
       event.preventDefault();
       event.stopPropagation();
       offer.complain(text('resume-first'));
     }
   };
-  ['keydown', 'submit'].forEach((type) => listen(document, type, hold, { capture: true, signal: held.signal }));
+  listen(document, 'keydown', hold, { capture: true });
+  listen(document, 'submit', hold, { capture: true });
 
   await known();
   // The device on which the guest wrote needs no link.
@@ -92,52 +92,13 @@ async function askForLogin() {
 }
 
 function offerGuestsConversation() {
-  const take = button('', async () => {
-    const error = await site.takeOver();
-    offer.complain(error);
-    if (!error) {
-      window.location.reload();
-    }
-  }, text('guest-confirm'));
+  const take = button('', () => offer.take(site.takeOver), text('guest-confirm'));
   const decline = button('link', () => {
     personStore.set('guest-dismissed', true);
     offer.show(false);
   }, text('guest-decline'));
   const offer = notice('guest-offer', text('guest-offer'), [take, decline]);
   offer.show(true);
-}
-
-/** In the settings, a guest ends their conversation on this device, or says at a login that it is somebody else's. */
-function addGuestsChoices() {
-  const leave = async () => {
-    const error = await account.logOut();
-    say(byId('settings-said'), error || text('logged-out'), Boolean(error));
-    return !error;
-  };
-  const card = h('section', { id: 'guest-device', className: 'card', hidden: true },
-    h('h3', {}, text('guest-leave-title')), h('p', {}, text('guest-leave-hint')), button('', leave, text('guest-leave')));
-  byId('account').after(card);
-
-  const login = /** @type {HTMLFormElement} */ (byId('login-form'));
-  const isOwn = h('input', { id: 'guest-along', type: 'checkbox', checked: true });
-  const choice = h('label', { className: 'choice', hidden: true }, isOwn, text('guest-along'));
-  login.lastElementChild?.before(choice);
-  listen(document, 'submit', async (event) => {
-    if (event.target === login && !choice.hidden && !isOwn.checked) {
-      event.preventDefault();
-      event.stopPropagation();
-      if (await leave()) {
-        isOwn.checked = true;
-        login.requestSubmit();
-      }
-    }
-  }, { capture: true });
-
-  const draw = () => {
-    const isGuest = site.isAtDesk() && site.status.has_conversation && !site.status.signed_in && !account.standing?.email;
-    card.hidden = choice.hidden = !isGuest;
-  };
-  [site.changed, account.changed].forEach((signal) => signal.on(draw));
 }
 
 /** Whoever had a conversation before they took a guest's along has both. */
@@ -170,6 +131,5 @@ export function startIdentity() {
   if (site.guest && !site.signInError && !personStore.get('guest-dismissed')) {
     offerGuestsConversation();
   }
-  addGuestsChoices();
   linkOtherConversations();
 }

@@ -3,10 +3,10 @@
 import { Signal } from '../core/signal.js';
 import { account } from '../state/account.js';
 import { denialOf } from '../state/api.js';
-import { remove } from '../state/changes.js';
 import { feed, timeline } from '../state/feed.js';
 import { page, text } from '../state/page.js';
 import { site } from '../state/site.js';
+import { composer } from './composer.js';
 import { body, button, byId, dialogById, durationOf, h, inputById, say } from './dom.js';
 import { excerptOf } from './list.js';
 import { nameOf } from './message.js';
@@ -99,13 +99,9 @@ function staffChoices(message) {
   ];
   const isPinned = site.status.pinned_message_id === message.id;
   const pin = choice(isPinned ? 'unpin' : 'pin', () => ({ pin: { message_id: isPinned ? 0 : message.id } }));
-  const deleteOne = button('delete-one', async () => {
-    const error = await remove(message);
-    say(said, error, true);
-    if (!error) {
-      dialog.close();
-      deleted.emit();
-    }
+  const deleteOne = button('delete-one', () => {
+    composer.change(message);
+    dialog.close();
   }, text('delete-one'));
   return [...about, deleteOne, ...(site.status.site && !message.isPrivate ? [pin] : [])];
 }

@@ -1,4 +1,4 @@
-// The visitor's messages that no hub has confirmed yet, below the others.
+// Shows below the messages the posts that no hub has confirmed yet, and the changes that wait or were refused.
 
 import { account } from '../state/account.js';
 import { feed, timeline } from '../state/feed.js';
@@ -22,9 +22,17 @@ function renderState(message) {
     line.append(button('send-again', () => outbox.resend(message), text('send-again')));
   }
   if (message.refusal || message.hasFailed) {
-    line.append(button('delete', () => outbox.discard(message), text('delete')));
+    line.append(button('delete', () => outbox.discard(message), text(message.change ? 'cancel' : 'delete')));
   }
   return line;
+}
+
+/** @param {import('../core/retry.js').Change} change */
+function titleOf({ text: words, emoji, isOn }) {
+  if (emoji) {
+    return text(isOn ? 'adding-reaction' : 'removing-reaction', emoji);
+  }
+  return text(words === undefined ? 'delete-one' : 'editing-message');
 }
 
 /**
@@ -33,14 +41,16 @@ function renderState(message) {
  */
 function render(message, index) {
   const last = timeline.messages.at(-1);
-  const goesOn = !message.isPrivate && (index > 0 || (last && !last.isPrivate && account.wrote(last)));
-  const by = h('div', { className: 'by' }, h('b', {}, nameOf(account.self())), ...(message.isPrivate ? [privateLabel()] : []));
+  const { change } = message;
+  const goesOn = !message.isPrivate && !change && (index > 0 || (last && !last.isPrivate && account.wrote(last)));
+  const by = h('div', { className: 'by' }, h('b', {}, change ? titleOf(change) : nameOf(account.self())), ...(message.isPrivate ? [privateLabel(message.recipient)] : []));
   const className = `message mine${message.isPrivate ? ' whisper' : ''}${goesOn ? ' goes-on' : ''}`;
   return h('li', { className }, avatar(account.self()), by, renderWords({ text: message.words, mentions: [] }), renderState(message));
 }
 
 export function drawPending() {
-  const messages = outbox.unseen();
+  const isHeldUp = outbox.unsent().some(({ hasFailed, refusal }) => hasFailed && !refusal);
+  const messages = outbox.unseen().filter(({ change, refusal, isDone }) => !change || refusal || (isHeldUp && !isDone));
   const look = JSON.stringify(messages.map(({ number, hasFailed, heldFor, refusal, isForApproval }) => [number, hasFailed, heldFor, refusal, isForApproval]));
   if (look !== drawn) {
     drawn = look;

@@ -3,7 +3,7 @@
 import { plainText } from '../core/format.js';
 import { account } from '../state/account.js';
 import { feed, timeline } from '../state/feed.js';
-import { later, listen } from '../state/lifetime.js';
+import { later, lifetime, listen } from '../state/lifetime.js';
 import { page, text } from '../state/page.js';
 import { noteSeen } from '../state/seen.js';
 import { unread } from '../state/unread.js';
@@ -137,7 +137,7 @@ list.drawn.on(() => {
 unread.changed.on(showCounts);
 listen(document, 'visibilitychange', update);
 // A frame has no event for being shown.
-new IntersectionObserver(update).observe(byId('scroller'));
+new IntersectionObserver(() => lifetime.hasEnded() || update()).observe(byId('scroller'));
 scroll.moved.on(() => {
   const last = list.messageAt(scroll.itemAt('bottom')?.previousElementSibling);
   // Passing a message that is for the visitor does not count as reading it.

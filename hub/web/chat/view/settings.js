@@ -3,11 +3,15 @@
 // Passwords go from their field to the hub, and are kept nowhere.
 
 import { account } from '../state/account.js';
-import { identity, post, refusalOf } from '../state/api.js';
+import { identity, post, refusalOf, session } from '../state/api.js';
+import { hasUnsent, whileSessionChanges } from '../state/departure.js';
+import { outbox } from '../state/outbox.js';
 import { form, isOnWebsite, page, text } from '../state/page.js';
+import { person } from '../state/person.js';
 import { site } from '../state/site.js';
 import { forumStore } from '../state/storage.js';
 import { unread } from '../state/unread.js';
+import { composer } from './composer.js';
 import { body, button, byId, dialogById, inputById, say } from './dom.js';
 import { download } from './download.js';
 import { eraseSelf, exportData, saveRetention, showErasure, showRetention } from './erasure.js';
@@ -71,6 +75,9 @@ function followAccess() {
   }
 }
 
+/** Returns whether the visitor has written without an account. The browser may be shared, so a login asks whether that was them. */
+const isGuestWithMessages = () => account.user > 0 && !account.standing?.email && !site.status.signed_in && (!site.isAtDesk() || site.status.has_conversation);
+
 function show() {
   const { standing } = account;
   byId('who').textContent = nameOf(account.self());
@@ -82,6 +89,7 @@ function show() {
     'read-only': !account.mayWrite(), 'account': standing, 'login-form': !standing?.email, 'logged-in': standing?.email, 'subscribers': maySubscribe && !site.status.site,
     'subscribe': maySubscribe, 'name-form': !site.status.signed_in, 'forum-form': standing?.owner || mayClaim, 'claim-hint': mayClaim,
     'remove-password': standing?.protected && !site.status.members_only, 'assist-wish': standing?.may_assist,
+    'unsent-warning': hasUnsent(page.subject), 'guest-choice': isGuestWithMessages(), 'guest-device': isGuestWithMessages() && site.isAtDesk(),
   };
   Object.entries(visible).forEach(([id, isVisible]) => { byId(id).hidden = !isVisible; });
   form.hidden = !account.mayWrite();
@@ -107,34 +115,48 @@ async function saveName() {
 }
 
 async function logOut() {
-  const error = await account.logOut();
-  report(error, text('logged-out'));
-  showRetention();
-  return !error;
+  account.logOut({ isInSettings: true });
 }
 
 async function logIn() {
-  const [{ name }, address] = [account, email.value.trim()];
-  const { code, error } = await account.confirm([['email-opt', address], ['pd', password.value], ['your-name-opt', name]]);
+  const isOthers = isGuestWithMessages() && !inputById('guest-along').checked;
+  const name = isOthers ? '' : account.name;
+  const address = email.value.trim();
+  /** @type {import('../state/api.js').Fields} */
+  const fields = [['email-opt', address], ['pd', password.value]];
+  const { code, error } = await account.confirm([...fields, isOthers ? ['leave_guest', '1'] : ['your-name-opt', name]]);
   if (!['LOGGED_IN', 'NEW_USER'].includes(code)) {
     report(error || wrongPassword(password.value));
     return;
   }
-  password.value = '';
-  await account.refresh();
-  if (name && !account.name) {
-    await account.change([['your-name-opt', name]]);
+  const isNew = code === 'NEW_USER';
+  const handover = { said: text(isNew ? 'new-account' : 'logged-in', address), isInSettings: true, guestName: name, isNewAccount: isNew };
+  if (isOthers) {
+    person.leave(handover, session());
+  } else {
+    person.change(handover);
   }
-  showRetention();
-  report('', text(code === 'NEW_USER' ? 'new-account' : 'logged-in', address));
-  if (code === 'NEW_USER') {
+}
+
+/** Goes on with what the previous run was doing when it ended. */
+async function resume() {
+  const { said: sentence, isInSettings, guestName, isNewAccount } = person.handover;
+  if (!isInSettings) {
+    if (sentence) {
+      composer.complain(sentence);
+    }
+    return;
+  }
+  dialog.showModal();
+  report('', sentence);
+  if (isNewAccount) {
     // Whoever has mistyped the address has a new account instead of their own.
-    said.append(' ', button('way-back', async () => {
-      if (await logOut()) {
-        account.setName(name);
-        email.select();
-      }
-    }, text('not-my-address')));
+    said.append(' ', button('way-back', () => account.logOut({ isInSettings: true, guestName }), text('not-my-address')));
+  }
+  await account.refresh();
+  showRetention();
+  if (guestName && !account.name) {
+    await (account.standing?.email ? account.change([['your-name-opt', guestName]]) : account.setName(guestName));
   }
 }
 
@@ -231,7 +253,7 @@ function bind([id, action]) {
     event.preventDefault();
     control.disabled = true;
     report('', text('saving'));
-    await action();
+    await whileSessionChanges(action);
     control.disabled = false;
   });
 }
@@ -239,7 +261,7 @@ function bind([id, action]) {
 export function startSettings() {
   Object.entries({
     'name-form': saveName, 'login-form': logIn, 'password-form': changePassword, 'address-form': changeAddress,
-    'forum-form': saveForum, 'lock': unlock, forgot, 'logout': logOut,
+    'forum-form': saveForum, 'lock': unlock, forgot, 'logout': logOut, 'guest-leave': logOut,
     'subscribe': toggleSubscription, 'download': saveMessages, 'remove-password': async () => report(await account.change([['setforumpassword', '-']])),
     'retention-form': async () => report(...await saveRetention()), 'export': async () => report(...await exportData()),
     'erase-form': async () => report(...await eraseSelf()),
@@ -256,8 +278,10 @@ export function startSettings() {
   byId('settings-close').addEventListener('click', () => dialog.close());
   account.changed.on(show);
   account.changed.on(followAccess);
+  outbox.changed.on(() => dialog.open && show());
   show();
   lock(page.isLocked);
+  resume();
 }
 
 site.changed.on(show);

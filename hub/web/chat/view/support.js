@@ -101,7 +101,7 @@ function askName() {
     byId('message').focus();
   };
   byId('contact').before(form);
-  [outbox.confirmed, account.left].forEach((signal) => signal.on(clear));
+  outbox.confirmed.on(clear);
   [site.changed, account.changed].forEach((signal) => signal.on(draw));
 }
 

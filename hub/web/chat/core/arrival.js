@@ -1,0 +1,50 @@
+// Finds out whether a post has arrived, when hubs would no longer recognise it by its number.
+
+import { messageOf } from './timeline.js';
+
+/**
+ * @typedef {import('./retry.js').Pending} Pending
+ * @typedef {import('./timeline.js').Message} Message
+ * @typedef {{ messages?: import('./timeline.js').Sent[], older?: string, incomplete?: boolean }} MessagePage
+ * @typedef {object} Search
+ * @property {(before: string) => Promise<{ value: MessagePage | null, hubTime?: number }>} list It reads a page of the forum.
+ * @property {(message: Message) => boolean} isOwn
+ * @property {number} lastSentId This is the newest post that a hub has confirmed to this browser.
+ * @property {number} now
+ */
+
+/** The clocks of two hubs differ by less than this. */
+const SLACK_MS = 60_000;
+
+/** @param {string} words */
+const normalised = (words) => words.replace(/\r\n?/g, '\n').trim();
+
+/**
+ * Looks for a post among its author's messages since its first attempt.
+ * @param {Pending} post
+ * @param {Search} search
+ * @returns {Promise<number | 'missing' | 'unclear' | 'unanswered'>} A number is the id under which it has arrived.
+ */
+export async function findArrival(post, { list, isOwn, lastSentId, now }) {
+  let isUnclear = false;
+  for (let before = ''; ;) {
+    const { value, hubTime = now } = await list(before);
+    if (!value) {
+      return 'unanswered';
+    }
+    // The browser's clock may be wrong, so it only measures how long ago that was.
+    const since = (hubTime - (now - post.triedAt) - SLACK_MS) / 1000;
+    const messages = (value.messages ?? []).map(messageOf);
+    const own = messages.filter((message) => isOwn(message) && message.id > (post.afterId ?? 0) && message.at >= since);
+    const found = own.findLast((message) => message.id === Number(post.sid) || normalised(message.text) === normalised(post.words));
+    if (found) {
+      return found.id;
+    }
+    // A plugin or another device may have changed its text, or its only copy may be damaged.
+    isUnclear ||= Boolean(value.incomplete) || own.some((message) => message.id > lastSentId);
+    if (!value.older || messages.some((message) => message.at < since)) {
+      return isUnclear ? 'unclear' : 'missing';
+    }
+    before = value.older;
+  }
+}

@@ -1,0 +1,107 @@
+// Makes a browser forget a person who has left, with or without the hub. The chat and the inbox share this, so it knows nothing of either.
+
+import { isRetryable, nextPause } from '../core/retry.js';
+import { later, lifetime } from './lifetime.js';
+import { store, storeOf, uniqueNumber, windowStore } from './store.js';
+
+/**
+ * @typedef {{ key: string } | { ses: string }} Logout These fields of `logout.php` name a session. A key can do nothing but end it.
+ */
+
+const COOKIE_SECONDS = 3 * 365 * 86_400;
+/** A person stores these in each forum. */
+export const PERSONAL = /\/(draft(\/\d+)?|waiting\/\d+|sent|read|read-place|\w+-dismissed)$/;
+/** A request that changes the session has been answered or given up after this time. */
+const CHANGE_MS = 25_000;
+
+/** This stored number changes whenever the browser's ordinary person leaves. */
+const lastDeparture = store.get('left');
+
+/** Returns whether another page has made the browser forget its ordinary person, since this run began. */
+export const hasLeftElsewhere = () => store.get('left') !== lastDeparture;
+
+/**
+ * The hub reads the cookie at the page's next load.
+ * @param {string} name
+ * @param {string} value
+ */
+export function setCookie(name, value) {
+  if (!lifetime.hasEnded()) {
+    document.cookie = `${name}=${encodeURIComponent(value)}; path=/; max-age=${value ? COOKIE_SECONDS : 0}`;
+  }
+}
+
+export const newSession = () => uniqueNumber() + uniqueNumber();
+
+/**
+ * Returns whether a person has left something unsent in any forum.
+ * @param {string} subject Empty: the browser's ordinary person.
+ */
+export const hasUnsent = (subject) => storeOf(subject).names(/\/waiting\/\d+$/).length > 0;
+
+/**
+ * Removes what a person has stored in forums.
+ * @param {string} subject Empty: the browser's ordinary person.
+ * @param {string} [site] This limits it to one site's forums.
+ */
+export function forgetInForums(subject, site = '') {
+  const own = storeOf(subject);
+  own.names(PERSONAL).filter((name) => name.startsWith(site)).forEach((name) => own.set(name, null));
+}
+
+/**
+ * Removes all that the browser has of its ordinary person, and tells its other pages.
+ * @param {string} session The browser goes on in this session.
+ */
+export function forgetOrdinaryPerson(session) {
+  forgetInForums('');
+  ['account', 'user', 'name'].forEach((name) => store.set(name, null));
+  ['your_name', 'email', 'phone'].forEach((name) => setCookie(name, ''));
+  setCookie('ses', session);
+  store.set('session', session);
+  store.set('left', uniqueNumber());
+}
+
+const logoutNames = () => store.names(/^logout\//);
+
+/** Returns the logouts that no hub has confirmed. */
+export const waitingLogouts = () => logoutNames().map((name) => /** @type {Logout} */ (store.get(name)));
+
+/**
+ * Stores a logout until `sendLogouts` has got it to a hub, on this page or a later one.
+ * @param {Logout} logout
+ */
+export const queueLogout = (logout) => store.set(`logout/${uniqueNumber()}`, logout);
+
+/** Sends the stored logouts, and repeats that until a hub has answered. */
+export async function sendLogouts(pauseMs = 0) {
+  for (const name of logoutNames()) {
+    const body = new URLSearchParams({ ...store.get(name), no_cookie: '1' });
+    // The browser's cookie may be the next person's by now.
+    const answer = await fetch('logout.php', { method: 'POST', body, credentials: 'omit', keepalive: true }).catch(() => null);
+    if (isRetryable(answer?.status ?? 0)) {
+      const next = nextPause(pauseMs, 0);
+      later(sendLogouts, next, next);
+      return;
+    }
+    store.set(name, null);
+  }
+}
+
+/** Returns whether a page of this browser awaits an answer that may replace the session. The old one looks ended until then. */
+export const isSessionChanging = () => Math.abs(Date.now() - windowStore.get('changing')) < CHANGE_MS;
+
+let changes = 0;
+const endChanges = () => windowStore.set('changing', null);
+lifetime.ending.on(() => changes && endChanges());
+
+/**
+ * Runs requests that may give the session a new id, such as a login.
+ * @template T
+ * @param {() => Promise<T>} change
+ */
+export function whileSessionChanges(change) {
+  changes += 1;
+  windowStore.set('changing', Date.now());
+  return change().finally(() => --changes || endChanges());
+}
