@@ -2,12 +2,21 @@
 import js from '@eslint/js';
 import globals from 'globals';
 
+/** Modules export these names of globals. So they must reach the globals themselves through `window`. */
+const SHADOWED = ['moveTo', 'scroll', 'when'];
+const RESERVED = Object.keys({ ...globals.builtin, ...globals.browser }).filter((name) => !SHADOWED.includes(name));
+
 export default [
   js.configs.recommended,
   // Tests in Node pass functions to browsers, so one file can use the globals of both.
   { languageOptions: { globals: { ...globals.browser, ...globals.serviceworker, ...globals.node } } },
   // The hub's linker joins lines.
   { files: ['hub/web/{chat,sites,widget}/**'], rules: { semi: 'error' } },
+  // The linker declares exports for the whole script, where they would hide globals.
+  {
+    files: ['hub/web/{assist,chat,dashboard,sites,widget}/**'],
+    rules: { 'no-restricted-exports': ['error', { restrictedNamedExports: RESERVED }], 'no-restricted-globals': ['error', ...SHADOWED] },
+  },
   // What a run of a page starts must end with it.
   {
     files: ['hub/web/{chat,sites}/**'],

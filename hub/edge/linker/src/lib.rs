@@ -4,15 +4,18 @@
 //! all at the start of a line. Each module keeps a scope of its own. The sources are ours, so anything else is a panic that the
 //! first test shows.
 //!
+//! An export is declared for the whole script, unless an earlier module exports the same name. So most imports cost no bytes. No export
+//! may be named like a global that some module uses, and ESLint checks that.
+//!
 //! It is a crate of its own so that builds for development can optimise it: a hub runs it at each start.
 
 #![doc(hidden)]
 
-use std::fmt::Write;
+use std::{collections::BTreeMap, fmt::Write};
 
 /// The `entries` and all that they import, each module behind its imports.
 pub fn link(modules: &[(&str, &str)], entries: &[&str]) -> String {
-    let mut linker = Linker { modules, linked: Vec::new(), importers: Vec::new(), script: String::new() };
+    let mut linker = Linker { modules, ..Linker::default() };
     for entry in entries {
         linker.add(entry);
     }
@@ -24,7 +27,7 @@ pub fn link(modules: &[(&str, &str)], entries: &[&str]) -> String {
 /// A module does that with `import.meta.restart(kept)`. The new modules find that argument in `import.meta.kept`.
 pub fn link_restartable(modules: &[(&str, &str)], entries: &[&str]) -> String {
     let script = link(modules, entries).replace("import.meta", "$meta");
-    format!("(function $run(kept){{let $meta={{kept,restart:$run}};\n{script}}})();\n")
+    format!("(function $run($kept){{let $meta={{kept:$kept,restart:$run}};\n{script}}})();\n")
 }
 
 /// Drops a style sheet's comments, and the white space around its punctuation. No string in it may contain such punctuation.
@@ -128,11 +131,14 @@ fn literal_len(rest: &str, ends: &[&str]) -> usize {
     panic!("a literal does not end: {rest:.60}")
 }
 
+#[derive(Default)]
 struct Linker<'a> {
     modules: &'a [(&'a str, &'a str)],
     /// The paths of the modules in `script`; a module's constant is named after its position here.
     linked: Vec<String>,
     importers: Vec<String>,
+    /// These exports are declared for the whole script. Each has the number of its module.
+    shared: BTreeMap<String, usize>,
     script: String,
 }
 
@@ -158,10 +164,18 @@ impl Linker<'_> {
             if let Some(import) = line.strip_prefix("import ").or(passed_on) {
                 let parts = import.strip_suffix("';").and_then(|import| import.split_once(" from '"));
                 let (names, from) = parts.expect(line);
-                let listed = Some(names).filter(|names| names.starts_with('{') && !names.contains(" as "));
-                let names = listed.or_else(|| names.strip_prefix("* as ")).expect(line);
-                exports.extend(passed_on.map(|_| names.trim_matches(['{', '}', ' ']).to_owned()));
-                let _ = writeln!(body, "const {names} = ${};", self.add(&resolve(path, from)));
+                let source = self.add(&resolve(path, from));
+                if let Some(name) = names.strip_prefix("* as ") {
+                    let _ = writeln!(body, "const {name} = ${source};");
+                    continue;
+                }
+                assert!(names.starts_with('{') && !names.contains(" as "), "{line}");
+                let names = names.trim_matches(['{', '}']).split(',').map(str::trim);
+                exports.extend(names.clone().filter(|_| passed_on.is_some()).map(str::to_owned));
+                let unshared: Vec<_> = names.filter(|name| self.shared.get(*name) != Some(&source)).collect();
+                if !unshared.is_empty() {
+                    let _ = writeln!(body, "const {{ {} }} = ${source};", unshared.join(", "));
+                }
             } else if let Some(declaration) = line.strip_prefix("export ") {
                 exports.push(declared_name(declaration).expect(line).to_owned());
                 let _ = writeln!(body, "{declaration}");
@@ -171,10 +185,14 @@ impl Linker<'_> {
         }
         let number = self.linked.len();
         self.linked.extend(self.importers.pop());
-        let module =
-            format!("const ${number} = (() => {{\n{body}return {{ {} }};\n}})();", exports.join(", "));
+        let mut module =
+            format!("const ${number} = (() => {{\n{body}return {{ {} }};\n}})()", exports.join(", "));
+        exports.retain(|name| *self.shared.entry(name.clone()).or_insert(number) == number);
+        if !exports.is_empty() {
+            let _ = write!(module, ", {{ {} }} = ${number}", exports.join(", "));
+        }
         // One line for each module, so that an error's position names it.
-        let _ = writeln!(self.script, "{}", compact(&module));
+        let _ = writeln!(self.script, "{};", compact(&module));
         number
     }
 }
@@ -210,9 +228,9 @@ mod tests {
             ("x/a.js", "// Why.\nimport { B } from '../b.js';\n\n/**\n * What.\n */\nexport function a() {}"),
             ("b.js", "export class B {}"),
         ];
-        let expected = "let $0=(()=>{class B{}return{B}})();\n\
-            let $1=(()=>{let{B}=$0;function a(){}return{a}})();\n\
-            let $2=(()=>{let{a}=$1;let{B}=$0;a(B);return{}})();\n";
+        let expected = "let $0=(()=>{class B{}return{B}})(),{B}=$0;\n\
+            let $1=(()=>{function a(){}return{a}})(),{a}=$1;\n\
+            let $2=(()=>{a(B);return{}})();\n";
         assert_eq!(link(&modules, &["main.js"]), expected);
     }
 
@@ -223,8 +241,19 @@ mod tests {
             ("a.js", "export { B } from './b.js';"),
             ("b.js", "export class B {}"),
         ];
-        let end = "let $1=(()=>{let{B}=$0;return{B}})();\n\
+        let end = "let $1=(()=>{return{B}})();\n\
             let $2=(()=>{let all=$1;return{}})();\n";
+        assert!(link(&modules, &["main.js"]).ends_with(end));
+    }
+
+    #[test]
+    fn a_name_that_two_modules_export_is_taken_from_the_right_one() {
+        let modules = [
+            ("main.js", "import { a } from './first.js';\nimport { b, c } from './second.js';"),
+            ("first.js", "export const a = 1;\nexport const b = 2;"),
+            ("second.js", "export const b = 3;\nexport const c = 4;"),
+        ];
+        let end = "return{b,c}})(),{c}=$1;\nlet $2=(()=>{let{b}=$1;return{}})();\n";
         assert!(link(&modules, &["main.js"]).ends_with(end));
     }
 
