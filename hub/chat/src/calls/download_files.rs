@@ -65,7 +65,8 @@ mod tests {
 
     /// Makes a file of two batches, which an `error` may follow. Returns its bytes, and the error with which they end.
     async fn file(format: fn(Batches) -> Parts, error: Option<CallError>) -> (Vec<u8>, Option<CallError>) {
-        let batch = |text| Ok(vec![["1", text, "2026-11-21T03:49:13Z", "", "0"].map(str::to_owned)]);
+        let batch =
+            |text| Ok(vec![["1", text, "2026-11-21T03:49:13Z", "", "0", "Ann", ""].map(str::to_owned)]);
         let batches = [batch("=1+2: <b>\u{1}"), batch("second")].into_iter().chain(error.map(Err));
         let parts: Vec<_> = format(stream::iter(batches).boxed()).collect().await;
         let bytes = parts.iter().flatten().flatten().copied().collect();

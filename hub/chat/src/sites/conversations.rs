@@ -151,6 +151,7 @@ pub(super) fn site_message(
         to: answered.map(|home| home.holder).or(row.whisper_to_id.filter(|_| home.is_none())).unwrap_or(0),
         conversation: home.map(|home| conversation_id(&home.key)).unwrap_or_default(),
         signed_on: author.signed_on.is_some(),
+        ..Default::default()
     })
 }
 

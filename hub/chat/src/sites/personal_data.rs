@@ -176,6 +176,7 @@ fn add_message(part: &mut v1::PersonalForum, row: &v1::MessageStored, user: u32)
             name: message.author.shown.to_owned(),
             text: message.text.to_owned(),
             private: message.is_private(),
+            ..Default::default()
         });
     }
     let own = traces::reactions(row).into_iter().filter(|reaction| reaction.user_ids.contains(&user));

@@ -203,6 +203,7 @@ impl Inner {
         let part = |n: usize| v1::Company {
             whole: untold.everything && n == 0,
             forums: forums.iter().skip(n * TOLD_MAX).take(TOLD_MAX).cloned().collect(),
+            ..Default::default()
         };
         (0..parts).map(part).collect()
     }

@@ -9,7 +9,7 @@ use super::{Answer, HTML, search};
 use crate::{
     call::Call,
     dates, json,
-    message::Message,
+    message::{Message, name_with_mark},
     request::{Request, message_id},
     session::Session,
     text::feelings,
@@ -21,7 +21,7 @@ pub const CSV: &str = "text/csv; charset=utf-8";
 /// What a spreadsheet's file is called.
 pub const XLSX: &str = "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet";
 /// The names of a message's cells.
-pub const COLUMNS: [&str; 5] = ["id", "text", "timestamp", "private", "sentiment"];
+pub const COLUMNS: [&str; 7] = ["id", "text", "timestamp", "private", "sentiment", "author", "recipient"];
 
 /// Most messages of one batch. JSON has one batch, and a file has as many as it needs.
 const MESSAGES_MAX: usize = 2000;
@@ -32,9 +32,13 @@ const TEXT_BYTES_MAX: usize = 8 << 20;
 pub const CSV_HEADER: &[u8] = b",,,,\n";
 /// How far back an average goes if nothing is said, seconds.
 const DURATION_S: u64 = 900;
+/// The recipient of a private message to a site's team, or to a forum's subscribers.
+const TEAM: &str = "the team";
+/// A spreadsheet takes a cell for a formula if it begins with one of these.
+const FORMULA_SIGNS: [char; 8] = ['=', '+', '-', '@', '＝', '＋', '－', '＠'];
 
 /// The cells of one message, in the order of [`COLUMNS`].
-pub type Cells = [String; 5];
+pub type Cells = [String; COLUMNS.len()];
 
 /// What a download is written as.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -92,9 +96,11 @@ pub struct Download<'a> {
 
 /// What is kept of a message.
 struct Taken {
-    id: u32,
-    text: String,
-    shouted_at_s: u64,
+    /// The row, without its markup.
+    row: v1::MessageStored,
+    author: String,
+    /// It is empty unless the message is private.
+    recipient: String,
     is_private: bool,
     sentiment: String,
 }
@@ -122,7 +128,7 @@ impl<'a> Download<'a> {
 
     /// Returns the id above which the next batch begins, or `None` if this one has all the rest.
     pub fn next_batch(&self) -> Option<u32> {
-        self.messages.last().filter(|_| self.is_full).map(|message| message.id)
+        self.messages.last().filter(|_| self.is_full).map(|message| message.row.id)
     }
 
     /// Whether no further message would change it.
@@ -150,12 +156,31 @@ impl<'a> Download<'a> {
         }
         self.text_bytes = text_bytes;
         self.messages.push(Taken {
-            id: message.id,
+            author: Message::from_row(&message).author.shown.to_owned(),
+            recipient: String::new(),
             is_private: viewer.is_whisper(&message),
-            shouted_at_s: message.shouted_at_s,
             sentiment: rounded(feeling(&message).unwrap_or(0.0).into(), 10.0),
-            text: message.text,
+            row: v1::MessageStored { html: String::new(), ..message },
         });
+    }
+
+    /// Returns the rows that it has taken, without their markup.
+    pub fn rows(&self) -> impl Iterator<Item = &v1::MessageStored> {
+        self.messages.iter().map(|message| &message.row)
+    }
+
+    /// Takes the names of authors and recipients from `described`, which are its [`Self::rows`] as the API has them.
+    pub fn take_names(&mut self, described: &[v1::ChatMessage]) {
+        for (taken, message) in self.messages.iter_mut().zip(described) {
+            if let Some(author) = &message.author {
+                taken.author = name_with_mark(author);
+            }
+            taken.recipient = match &message.recipient {
+                Some(recipient) => name_with_mark(recipient),
+                None if message.to_staff() => TEAM.to_owned(),
+                None => String::new(),
+            };
+        }
     }
 
     /// The answer as JSON. `more` says that further messages follow the last one.
@@ -182,23 +207,40 @@ impl<'a> Download<'a> {
 
 impl Taken {
     fn timestamp(&self) -> String {
-        dates::sql(self.shouted_at_s).replace(' ', "T") + "Z"
+        dates::sql(self.row.shouted_at_s).replace(' ', "T") + "Z"
     }
 
     fn cells(&self) -> Cells {
         let private = if self.is_private { "1" } else { "" };
-        let (id, text, sentiment) = (self.id.to_string(), self.text.clone(), self.sentiment.clone());
-        [id, text, self.timestamp(), private.to_owned(), sentiment]
+        [
+            self.row.id.to_string(),
+            Message::from_row(&self.row).text.to_owned(),
+            self.timestamp(),
+            private.to_owned(),
+            self.sentiment.clone(),
+            self.author.clone(),
+            self.recipient.clone(),
+        ]
+    }
+
+    /// Returns the name and the text as one, as AtomJump's JSON has them. An imported row may have no name before its text.
+    fn name_and_text(&self) -> String {
+        let text = Message::from_row(&self.row).text;
+        if text.len() == self.row.text.len() { text.to_owned() } else { format!("{}: {text}", self.author) }
     }
 
     fn write_json(&self, out: &mut Vec<u8>) {
         out.extend_from_slice(b"{\"id\":\"");
-        json::number(out, self.id.into());
+        json::number(out, self.row.id.into());
         out.extend_from_slice(b"\",\"text\":");
-        json::php_string(out, &self.text);
+        json::php_string(out, &self.name_and_text());
         out.extend_from_slice(b",\"timestamp\":\"");
         out.extend_from_slice(self.timestamp().as_bytes());
         out.extend_from_slice(if self.is_private { b"\",\"private\":true" } else { b"\",\"private\":false" });
+        if !self.recipient.is_empty() {
+            out.extend_from_slice(b",\"recipient\":");
+            json::php_string(out, &self.recipient);
+        }
         out.extend_from_slice(b",\"sentiment\":");
         out.extend_from_slice(self.sentiment.as_bytes());
         out.push(b'}');
@@ -253,42 +295,48 @@ fn is_due(message: &v1::MessageStored, now_s: u64, delay_s: u64) -> bool {
 /// Returns the lines of CSV for these messages, without the header.
 pub fn csv_lines(messages: impl IntoIterator<Item = Cells>) -> Vec<u8> {
     let mut out = Vec::new();
-    for [id, text, rest @ ..] in messages {
+    for [id, text, timestamp, private, sentiment, author, recipient] in messages {
         out.extend_from_slice(id.as_bytes());
         out.push(b';');
         push_quoted(&mut out, &text);
-        for cell in rest {
+        for cell in [timestamp, private, sentiment] {
             out.push(b';');
             out.extend_from_slice(cell.as_bytes());
+        }
+        for name in [author, recipient] {
+            out.push(b';');
+            push_quoted(&mut out, &name);
         }
         out.push(b'\n');
     }
     out
 }
 
-/// What somebody wrote, as one value: quoted as RFC 4180 has it, and never a formula, as which a spreadsheet takes whatever begins
-/// like one. Where one separates by other characters than ours it takes quotes for text, and each part of the value for a cell.
+/// Writes what somebody typed as one value, which is quoted as RFC 4180 has it. If it begins like a formula, an apostrophe comes first.
+///
+/// A spreadsheet that expects commas takes our quotes for text, and makes a cell of each part of the value. So a later part gets an
+/// apostrophe too, but only if it would call a function or a program. `-5` and `@Ben` stay as they were typed.
 fn push_quoted(out: &mut Vec<u8>, text: &str) {
-    let mut quoted = String::with_capacity(text.len() + 16);
-    let mut begins_cell = true;
-    quoted.push('"');
-    for character in text.chars() {
-        match character {
-            '=' | '+' | '-' | '@' | '＝' | '＋' | '－' | '＠' if begins_cell => quoted.push('\''),
-            '"' => quoted.push('"'),
-            _ => {}
-        }
-        begins_cell = match character {
-            ',' | ';' | '\t' | '\n' | '\r' => true,
-            // Blanks and quotes may go before a cell is looked at.
-            '"' => begins_cell,
-            blank if blank.is_whitespace() || blank.is_control() => begins_cell,
-            _ => false,
-        };
-        quoted.push(character);
+    let is_skipped = |c: char| c == '"' || c.is_whitespace() || c.is_control();
+    let mut value = String::with_capacity(text.len() + 1);
+    if text.trim_start_matches(is_skipped).starts_with(FORMULA_SIGNS) {
+        value.push('\'');
     }
-    quoted.push('"');
-    out.extend_from_slice(quoted.as_bytes());
+    for (at, part) in text.split_inclusive([',', '\t', '\n', '\r']).enumerate() {
+        if at > 0 && part.trim_start_matches(is_skipped).starts_with(FORMULA_SIGNS) && has_call(part) {
+            value.push('\'');
+        }
+        value.push_str(part);
+    }
+    out.push(b'"');
+    out.extend_from_slice(value.replace('"', "\"\"").as_bytes());
+    out.push(b'"');
+}
+
+/// Returns whether a formula calls a function, as in `=SUM(A1)`, or a program, as in `=cmd|'…'!A0`.
+fn has_call(formula: &str) -> bool {
+    let follows_name = |(at, _): (usize, &str)| formula[..at].ends_with(char::is_alphanumeric);
+    formula.contains('|') || formula.match_indices('(').any(follows_name)
 }
 
 /// A number as PHP prints it, rounded to `1 / scale`. What is no number is 0.
@@ -437,7 +485,7 @@ mod tests {
     #[test]
     fn csv_is_quoted_and_holds_no_formula() {
         let sad = v1::MessageStored { sentiment: Some(-0.25), ..message(1, "Ann: \"a\";\r\nb") };
-        let forum = Forum::of([sad, message(2, "=1+2: x"), message(3, "@x: y"), message(4, "a=b: z")]);
+        let forum = Forum::of([sad, message(2, "=1+2: x"), message(3, "Ben: @x"), message(4, "a=b: z")]);
         let call = Forum::call("passcode=f&format=csv");
         assert!(matches!(Format::of(&call), Ok(Format::Csv)));
         let mut download = Download::begin(&call, Session::default(), &Whole(&forum.window()), 0);
@@ -445,10 +493,10 @@ mod tests {
         let csv = String::from_utf8(csv_lines(download.cells())).unwrap();
         let date = "2026-11-21T03:49:13Z";
         let lines = [
-            format!("1;\"Ann: \"\"a\"\";\r\nb\";{date};;-0.3"),
-            format!("2;\"'=1+2: x\";{date};;0"),
-            format!("3;\"'@x: y\";{date};;0"),
-            format!("4;\"a=b: z\";{date};;0"),
+            format!("1;\"\"\"a\"\";\r\nb\";{date};;-0.3;\"Ann\";\"\""),
+            format!("2;\"x\";{date};;0;\"'=1+2\";\"\""),
+            format!("3;\"'@x\";{date};;0;\"Ben\";\"\""),
+            format!("4;\"z\";{date};;0;\"a=b\";\"\""),
         ];
         assert_eq!(csv, format!("{}\n", lines.join("\n")));
     }
@@ -461,11 +509,11 @@ mod tests {
             String::from_utf8(out).unwrap()
         };
         for (text, told) in [
-            ("Ann: hi,=1+2,x", "\"Ann: hi,'=1+2,x\""),
-            ("a; \t@b,,-c\r\n +d", "\"a; \t'@b,,'-c\r\n '+d\""),
-            ("a,\"=1", "\"a,\"\"'=1\""),
-            ("a,\u{a0}=1,＝2", "\"a,\u{a0}'=1,'＝2\""),
-            (" =1", "\" '=1\""),
+            ("hi,=SUM(A1),x", "\"hi,'=SUM(A1),x\""),
+            ("a\r\n +cmd|x!A0", "\"a\r\n' +cmd|x!A0\""),
+            ("a,\"＝T(1)", "\"a,'\"\"＝T(1)\""),
+            (" =1", "\"' =1\""),
+            ("at 4, -5; @Ben (hi)\n- tea", "\"at 4, -5; @Ben (hi)\n- tea\""),
             ("a-b, c-d = 1 + 2; e@f.org", "\"a-b, c-d = 1 + 2; e@f.org\""),
         ] {
             assert_eq!(quoted(text), told);

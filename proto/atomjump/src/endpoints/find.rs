@@ -15,7 +15,10 @@ use super::{
 };
 use crate::{
     call::Call,
-    encryption, json, normalize,
+    encryption, json,
+    language::Words,
+    message::{Message, mentions::is_made_up},
+    normalize,
     pictures::name_pictures,
     session::Session,
     text::without_pictures,
@@ -30,6 +33,10 @@ const PAGES_MAX: usize = 50;
 const NAMED: usize = 2;
 /// Longest search, characters.
 const CHARS_MAX: usize = 100;
+/// A row's text has this behind the author's name, so a search for it finds every message.
+const IN_EVERY_ROW: &str = ":";
+/// The word with which a row's text begins if its author has given no name, in lower case.
+const NAMELESS: &str = "anon";
 
 /// What somebody looks for: all of these words, each anywhere in a message, also within another word. Those in quotes
 /// must stand together.
@@ -41,6 +48,8 @@ pub struct Sought {
     phrases: Vec<String>,
     /// Whether texts are compared by [`normalize::for_search`], and not only without case.
     is_normalized: bool,
+    /// The search has the name of a visitor who gave none, such as "Anonym 423". This is the first word of that name.
+    nameless: Option<String>,
 }
 
 impl Sought {
@@ -54,7 +63,27 @@ impl Sought {
         let text = if is_normalized { normalize::for_search(typed) } else { folded(typed) };
         let Query { words, phrases } = Query::parse(&text);
         let fits = text.chars().count() <= CHARS_MAX;
-        (!words.is_empty() && fits).then(|| Self { typed: typed.to_owned(), words, phrases, is_normalized })
+        let sought = Self { typed: typed.to_owned(), words, phrases, is_normalized, nameless: None };
+        (!sought.words.is_empty() && fits).then_some(sought)
+    }
+
+    /// Makes the search find a visitor without a name by what readers see, such as "Anon 423", in any language.
+    ///
+    /// Rows have another number there, and the English word. So peers are not asked for these words, and the hub compares them.
+    #[must_use]
+    pub fn with_nameless_authors(mut self) -> Self {
+        let is_label = |word: &str| Words::all().iter().any(|words| self.fold(words.say("nobody")) == word);
+        let is_name = |pair: &[String]| pair[1].parse::<u32>().is_ok() && is_label(&pair[0]);
+        let Some(at) = self.words.windows(2).position(is_name) else { return self };
+        let name: Vec<String> = self.words.drain(at..at + 2).collect();
+        if name[0] == NAMELESS {
+            self.words.push(NAMELESS.to_owned());
+        } else if self.words.is_empty() {
+            self.words.push(IN_EVERY_ROW.to_owned());
+        }
+        self.nameless = Some(name[0].clone());
+        self.phrases.extend(name);
+        self
     }
 
     /// The search that makes a peer of any version send a forum's encrypted rows. It tells the peer nothing.
@@ -62,7 +91,7 @@ impl Sought {
     pub fn encrypted_rows() -> Self {
         let typed = encryption::MARKER.to_owned();
         let Query { words, phrases } = Query::parse(&typed);
-        Self { typed, words, phrases, is_normalized: true }
+        Self { typed, words, phrases, is_normalized: true, nameless: None }
     }
 
     /// Whether a peer takes encrypted rows for matches. All of them have the same text there.
@@ -73,7 +102,8 @@ impl Sought {
 
     /// The same search for peers that do not normalise.
     pub fn without_normalizing(&self) -> Option<Self> {
-        Self::read_as(&self.typed, false)
+        let sought = Self::read_as(&self.typed, false)?;
+        Some(if self.nameless.is_some() { sought.with_nameless_authors() } else { sought })
     }
 
     /// Whether it needs a peer that normalises.
@@ -94,8 +124,19 @@ impl Sought {
     /// Whether a reader sees all of it there. Most addresses of pictures have the name of the site in them.
     pub fn is_seen_in(&self, message: &v1::MessageStored) -> bool {
         self.is_in(message) && {
-            let seen = self.fold(&without_pictures(&message.text));
-            self.has_words(&seen) && self.phrases.iter().all(|phrase| query::plain(&seen).contains(phrase))
+            let has_all = |text: &str| {
+                let seen = self.fold(&without_pictures(text));
+                self.has_words(&seen)
+                    && self.phrases.iter().all(|phrase| query::plain(&seen).contains(phrase))
+            };
+            let read = Message::from_row(message);
+            match read.author.id.filter(|_| is_made_up(read.author.shown)) {
+                Some(user) => {
+                    let label = self.nameless.as_deref().unwrap_or(NAMELESS);
+                    has_all(&format!("{label} {user}: {}", read.text))
+                }
+                None => has_all(&message.text),
+            }
         }
     }
 
@@ -134,7 +175,8 @@ impl Wanted {
     /// A page of what has these words. The error says which of the two is wrong.
     pub fn new(words: &str, page: usize) -> Result<Self, String> {
         let sought = Sought::read(words)
-            .ok_or(format!("q must say what to look for, in at most {CHARS_MAX} characters"))?;
+            .ok_or(format!("q must say what to look for, in at most {CHARS_MAX} characters"))?
+            .with_nameless_authors();
         match page {
             1..=PAGES_MAX => Ok(Self { sought, by_sha224: false, page }),
             _ => Err(format!("page must be a number from 1 to {PAGES_MAX}")),
@@ -434,6 +476,33 @@ mod tests {
         assert_eq!(String::from_utf8(found.body).unwrap(), wanted);
         let (cut, _) = answer("q=TEA", &all, Some(all.len()));
         assert!(String::from_utf8(cut.body).unwrap().contains(r#""unsearched":true"#));
+    }
+
+    #[test]
+    fn a_visitor_without_a_name_is_found_by_the_name_that_readers_see() {
+        let by = |user, id, text| v1::MessageStored { author_id: Some(user), ..message(id, text) };
+        let all = [
+            by(7, 5, "Ann: thanks, @Anon 423"),
+            by(8, 4, "Ben: Anonym 423 was here"),
+            by(423, 3, "Anon 07 ➁: cake"),
+            by(423, 2, "Anon 07: tea"),
+            by(555, 1, "Anon 07: tea"),
+        ];
+        for (query, found) in [
+            ("Anon+423", vec![5, 4, 3, 2]),
+            ("%22anon+423%22", vec![5, 3, 2]),
+            ("tea+Anon+423", vec![2]),
+            ("Anonym+423", vec![4, 3, 2]),
+            ("An%C3%B4nimo+555", vec![1]),
+            ("Anon+07", vec![]),
+        ] {
+            assert_eq!(ids(&page(&format!("q={query}"), &all)), found, "{query}");
+        }
+        for typed in ["Anon 423", "Anonyme 423", "زائر 423", "ゲスト 423", "访客 423 tea"] {
+            let sought = Wanted::new(typed, 1).unwrap().sought;
+            assert!(sought.is_seen_in(&all[3]), "{typed}");
+            assert!(Sought::read(&sought.text()).unwrap().is_in(&all[3]), "a peer finds it too: {typed}");
+        }
     }
 
     #[test]

@@ -10,7 +10,7 @@ use loop_proto::{
 use super::{Answer, search};
 use crate::{
     call::Call,
-    message::{self, Message},
+    message::{self, Audience, Message},
     request::{Request, message_id},
     session::Session,
     view::{ReadView, Viewer},
@@ -27,13 +27,16 @@ pub(super) fn value(message: &v1::MessageStored, viewer: &Viewer<'_>) -> v1::For
     v1::ForumMessage {
         id: read.id,
         said_at_s: read.at_s,
-        author: read.author.shown.to_owned(),
+        author: read.author.display_name(),
         author_id: read.author.id.unwrap_or(0),
         text: read.text.to_owned(),
         whisper: viewer.is_whisper(message),
         own: viewer.is_own(message),
         reply_to: read.reply_to().unwrap_or(0),
         edited: read.is_edited,
+        whisper_to: read.recipient().unwrap_or(0),
+        recipient: String::new(),
+        to_staff: read.audience == Audience::Subscribers,
         reactions: read.reactions,
         author_role: String::new(),
     }

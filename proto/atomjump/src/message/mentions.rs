@@ -1,6 +1,6 @@
 //! Whom a text mentions. Names may have blanks and hyphens, so the longest name of somebody who has written counts.
 
-use std::cmp::Reverse;
+use std::{cmp::Reverse, collections::BTreeMap};
 
 use loop_proto::v1;
 
@@ -10,19 +10,29 @@ use crate::text::without_addresses;
 /// Each `@` is compared with every name, so a text of nothing else must not cost thousands of such searches.
 const MENTIONS_MAX: usize = 20;
 
-/// The authors that a text can mention.
+/// The authors that a text can mention, and to whom a private message can go.
 #[derive(Clone, Debug, Default)]
 pub struct People {
     /// Each with what follows the `@`, in lower case; the longest first.
     handles: Vec<(String, v1::MessageAuthor)>,
+    /// The name under which a user has written to another one, or to everybody (`None`).
+    names: BTreeMap<(u32, Option<u32>), v1::MessageAuthor>,
 }
 
 impl People {
-    /// Adds the authors of the public messages among these rows. Of two with one name, the first stays.
+    /// Adds the authors of these rows. Only those of public messages can be mentioned. Of two with one name, and of two names of one
+    /// author, the first stays.
     pub fn learn<'a>(&mut self, rows: impl IntoIterator<Item = &'a v1::MessageStored>) {
         for message in rows.into_iter().map(Message::from_row) {
-            if message.state == State::Published && !message.is_private() {
-                let author = message.author;
+            if message.state != State::Published {
+                continue;
+            }
+            let author = message.author;
+            let reader = message.is_private().then(|| message.row.whisper_to_id.unwrap_or(0));
+            if let Some(user) = author.id {
+                self.names.entry((user, reader)).or_insert_with(|| author.to_wire());
+            }
+            if !message.is_private() {
                 // The handle has the mark that the API shows.
                 let handle = match author.id.filter(|_| author.mark() == "()") {
                     Some(user) => handle(&format!("{} ({user})", author.name), author.id),
@@ -31,6 +41,13 @@ impl People {
                 self.add(handle, || author.to_wire());
             }
         }
+    }
+
+    /// Returns the names under which a user has written, each with the user or group to whom they wrote. The public name comes first,
+    /// with `None`.
+    pub fn names_of(&self, user: u32) -> impl Iterator<Item = (Option<u32>, &v1::MessageAuthor)> {
+        let names = self.names.range((user, None)..=(user, Some(u32::MAX)));
+        names.map(|((_, reader), author)| (*reader, author))
     }
 
     pub(crate) fn add(&mut self, handle: String, author: impl FnOnce() -> v1::MessageAuthor) {
@@ -77,12 +94,17 @@ impl People {
 
 /// What somebody is called everywhere. Two people may get the same made-up name, so that has their user in place of its number.
 pub fn display_name(shown: &str, user: Option<u32>) -> String {
-    let is_made_up =
-        shown.strip_prefix("Anon ").and_then(|rest| rest.split(' ').next()?.parse::<u32>().ok()).is_some();
     match user {
-        Some(user) if is_made_up || shown.is_empty() => format!("Anon {user}"),
+        Some(user) if is_made_up(shown) => format!("Anon {user}"),
         _ => shown.to_owned(),
     }
+}
+
+/// Returns whether a name is empty, or one that hubs make up for a visitor who gives none, such as "Anon 07 ➁".
+pub fn is_made_up(shown: &str) -> bool {
+    let is_number = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
+    let name = super::without_mark(shown, "");
+    shown.is_empty() || name.strip_prefix("Anon ").is_some_and(is_number)
 }
 
 /// What follows `@` to mention somebody, in lower case.

@@ -34,6 +34,11 @@ impl<'a> Author<'a> {
         self.shown[self.name.len()..].trim_start()
     }
 
+    /// Returns what the author is called everywhere. A visitor without a name is called after their user.
+    pub fn display_name(&self) -> String {
+        mentions::display_name(self.shown, self.id)
+    }
+
     /// As the API has it, without a role.
     pub fn to_wire(&self) -> v1::MessageAuthor {
         let mark = match (self.mark(), self.id) {
@@ -49,6 +54,14 @@ impl<'a> Author<'a> {
             role: None,
             signed_on: None,
         }
+    }
+}
+
+/// Returns somebody's name as it is shown, with the mark that tells them from their namesakes.
+pub fn name_with_mark(person: &v1::MessageAuthor) -> String {
+    match &person.mark {
+        Some(mark) => format!("{} {mark}", person.name),
+        None => person.name.clone(),
     }
 }
 
@@ -159,6 +172,11 @@ impl<'a> Message<'a> {
     /// The message that it answers, as its author says.
     pub fn reply_to(&self) -> Option<u32> {
         self.reply.as_ref().map(|reply| reply.id)
+    }
+
+    /// Returns the one user for whom it is, if it is a private message to a user.
+    pub fn recipient(&self) -> Option<u32> {
+        if let Audience::User(user) = self.audience { Some(user) } else { None }
     }
 
     /// Whether not all readers of the forum see it.

@@ -6,7 +6,7 @@ use super::{Audience, Message, mentions::People};
 use crate::plugin_markup;
 
 impl Message<'_> {
-    /// As the API has it, without what only the hubs know: roles and images.
+    /// As the API has it, without what only the hubs know: roles, images and the name of its recipient.
     pub fn to_wire(&self, people: &People) -> v1::ChatMessage {
         v1::ChatMessage {
             id: self.id,
@@ -14,7 +14,9 @@ impl Message<'_> {
             author: Some(self.author.to_wire()),
             text: self.text_or_pictures(),
             private: self.is_private(),
-            to: if let Audience::User(user) = self.audience { Some(user) } else { None },
+            to: self.recipient(),
+            recipient: None,
+            to_staff: (self.audience == Audience::Subscribers).then_some(true),
             reply_to: self.reply_to(),
             edited: self.is_edited,
             reactions: self.reactions.clone(),
