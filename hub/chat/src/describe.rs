@@ -1,8 +1,10 @@
-//! Rows as the API has them, with what only the hubs know: who their authors are, and the hashes of images.
+//! Rows as the API has them, with what only the hubs know: who their authors and recipients are, and the hashes of images.
 
 use std::collections::BTreeSet;
 
-use loop_atomjump::{ForumWindow, Message, People, display_name};
+use loop_atomjump::{
+    Audience, ForumWindow, Message, People, Words, display_name, is_made_up, post::is_to_team,
+};
 use loop_proto::{
     ids::ForumKey,
     sites::Scope,
@@ -35,6 +37,12 @@ fn images_in(text: &str) -> BTreeSet<UploadName> {
     if text.contains('/') { UploadName::all_in(text) } else { BTreeSet::new() }
 }
 
+/// Returns whether a row's description needs the forum's people: it may mention somebody, or it is private to one user.
+pub(crate) fn names_people(row: &v1::MessageStored) -> bool {
+    row.text.contains('@')
+        || !row.whisper_to_address.is_empty() && Message::from_row(row).recipient().is_some()
+}
+
 /// Describes the messages of one forum.
 pub(crate) struct Describer<'a> {
     state: &'a HubState,
@@ -46,7 +54,7 @@ pub(crate) struct Describer<'a> {
 }
 
 impl<'a> Describer<'a> {
-    /// `people` are those whom the messages can mention.
+    /// `people` are those whom the messages can mention, or be written to.
     pub fn new(state: &'a HubState, forum: Option<ForumKey>, people: &'a People) -> Self {
         Self::in_scope(state, forum.and_then(|key| state.scope_of(key)), people)
     }
@@ -62,6 +70,9 @@ impl<'a> Describer<'a> {
         if let Some(author) = &mut message.author {
             self.identify(author);
         }
+        if message.private {
+            self.address(row, &mut message);
+        }
         message.mentions.iter_mut().for_each(number_nameless);
         let image = |name: UploadName| {
             let file = self.state.uploads().get(name, Variant::Small)?;
@@ -74,6 +85,58 @@ impl<'a> Describer<'a> {
         };
         message.images = images_in(&message.text).into_iter().filter_map(image).collect();
         message
+    }
+
+    /// Says whom a private message is for.
+    fn address(&self, row: &v1::MessageStored, message: &mut v1::ChatMessage) {
+        if self.is_to_staff(row) {
+            message.to_staff = Some(true);
+        } else if let Some(user) = message.to {
+            let unnamed = || v1::MessageAuthor { id: user, ..Default::default() };
+            let mut recipient = self.name_known_to(row, user).unwrap_or_else(unnamed);
+            self.identify(&mut recipient);
+            message.recipient = Some(recipient);
+        }
+    }
+
+    /// Returns whether a row is for a site's team or a forum's owners, and not for one person.
+    fn is_to_staff(&self, row: &v1::MessageStored) -> bool {
+        let is_of_team = self.role(row.author_id.unwrap_or(0)).is_some();
+        match (Message::from_row(row).audience, self.site) {
+            (Audience::Subscribers, _) => true,
+            // What the team writes to itself names no user.
+            (Audience::Address, _) => is_of_team,
+            // Questions and answers have the same mark. A question names whoever owned the site at that time.
+            (Audience::User(user), Some((site, record))) => {
+                let has_asked = || self.state.sites().conversations_of(site, user).next().is_some();
+                is_to_team(row) && (user == record.owner || !is_of_team && !has_asked())
+            }
+            // Outside sites, a message to the owners goes to the owner's user if nobody subscribes.
+            (Audience::User(user), None) => {
+                self.role(user).is_some() && self.name_known_to(row, user).is_none()
+            }
+            _ => false,
+        }
+    }
+
+    /// Returns the name under which the author of a row knows a user.
+    ///
+    /// Anybody can write to any user's id. So this is never the name of an account, or one that was given only to somebody else.
+    fn name_known_to(&self, row: &v1::MessageStored, user: u32) -> Option<v1::MessageAuthor> {
+        let mut names = self.people.names_of(user);
+        if let Some((_, name)) = names.find(|(reader, _)| reader.is_none() || *reader == row.author_id) {
+            return Some(name.clone());
+        }
+        let (site, _) = self.site.filter(|_| self.role(row.author_id.unwrap_or(0)).is_some())?;
+        let name = self.state.sites().member(site, user)?.name.clone();
+        Some(v1::MessageAuthor { id: user, name, ..Default::default() })
+    }
+
+    /// Returns the recipient of a private message, if their name is not known yet.
+    pub fn unnamed_recipient(&self, row: &v1::MessageStored) -> Option<u32> {
+        let user = Message::from_row(row).recipient()?;
+        let is_to_site = self.site.is_some() && self.is_to_staff(row);
+        (!is_to_site && self.name_known_to(row, user).is_none()).then_some(user)
     }
 
     /// Adds what the hubs know of an author. Staff who have given no name get their saved one, or else their site's.
@@ -136,9 +199,13 @@ pub(crate) fn author_of_held(held: &v1::HeldMessage) -> v1::MessageAuthor {
     author
 }
 
-/// Such a name is shown with its user's number.
-fn is_made_up(name: &str) -> bool {
-    display_name(name, Some(0)) == "Anon 0"
+/// Returns a name as the chat shows it in a language, which has its own word for a visitor without a name.
+pub(crate) fn name_in(words: &Words, name: &str) -> String {
+    match name {
+        "" => words.say("nobody").to_owned(),
+        _ if is_made_up(name) => name.replacen("Anon", words.say("nobody"), 1),
+        _ => name.to_owned(),
+    }
 }
 
 /// What a site's team may know of a user.
@@ -187,4 +254,64 @@ pub(crate) fn people_of(window: Option<&ForumWindow>) -> People {
     let mut people = People::default();
     people.learn(window.into_iter().flat_map(|window| window.active_before(None)));
     people
+}
+
+#[cfg(test)]
+mod tests {
+    use loop_raft_store::machine::sites::Value;
+
+    use super::*;
+    use crate::test_site::{SITE, TestSite};
+
+    const OWNER: u32 = 40;
+    const ANN: u32 = 7;
+    const BOB: u32 = 8;
+    const CAROL: u32 = 9;
+
+    /// Makes a row. `to` is its address and its user.
+    fn row(author: u32, name: &str, to: Option<(&str, u32)>) -> v1::MessageStored {
+        v1::MessageStored {
+            active: true,
+            author_id: Some(author),
+            author_name: name.to_owned(),
+            text: format!("{name}: hello"),
+            whisper_to_address: to.map_or("", |(address, _)| address).to_owned(),
+            whisper_to_id: to.map(|(_, user)| user),
+            ..Default::default()
+        }
+    }
+
+    #[test]
+    fn a_recipient_has_the_name_that_the_author_has_seen() {
+        let mut site = TestSite::new(false);
+        let settings = Some(v1::SiteSettings { name: "Tea shop".to_owned(), ..Default::default() });
+        site.store(Value::Site(Box::new(v1::SiteRecord { owner: OWNER, settings, ..Default::default() })));
+        let state = site.state();
+        let mut people = People::default();
+        people.learn(&[row(BOB, "Bob", None), row(CAROL, "Carol", Some(("0.0.0.0", BOB)))]);
+        let describer = Describer::in_scope(&state, Some(SITE), &people);
+
+        for (author, to, expected) in [
+            (ANN, ("0.0.0.0", BOB), Some("Bob")),
+            (BOB, ("0.0.0.0", CAROL), Some("Carol")),
+            // Carol has told her name only to Bob.
+            (ANN, ("0.0.0.0", CAROL), Some("Anon 9")),
+            (ANN, ("0.0.0.0", OWNER), Some("Tea shop")),
+            (OWNER, ("0.0.0.1", BOB), Some("Bob")),
+            (ANN, ("0.0.0.1", OWNER), None),
+            (ANN, ("1.1.2.1", 431), None),
+        ] {
+            let message = describer.message(&row(author, "Writer", Some(to)));
+            assert_eq!(message.to_staff(), expected.is_none(), "{author} to {to:?}");
+            assert_eq!(message.recipient.map(|one| one.name).as_deref(), expected, "{author} to {to:?}");
+        }
+        let public = describer.message(&row(ANN, "Ann", None));
+        assert_eq!((public.recipient, public.to_staff), (None, None));
+    }
+
+    #[test]
+    fn a_visitor_without_a_name_has_the_word_of_the_readers_language() {
+        let names = ["Anon 423", "", "Anon 4 ever"].map(|name| name_in(Words::or_english("de"), name));
+        assert_eq!(names, ["Anonym 423", "Anonym", "Anon 4 ever"]);
+    }
 }

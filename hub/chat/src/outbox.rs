@@ -4,7 +4,7 @@ mod outcome;
 
 use std::sync::Arc;
 
-use loop_atomjump::{Message, People, State, display_name};
+use loop_atomjump::{Message, People, State, display_name, name_with_mark};
 use loop_hub_consensus::log::{AgreedLog, PROPOSE_WITHIN, ProposeError};
 use loop_proto::{
     ids::ForumKey,
@@ -181,7 +181,14 @@ fn of_held(held: &v1::HeldMessage, subject: Subject) -> Subject {
     let (at, text, private) = (held.at_s, held.text.clone(), held.to_staff);
     Subject {
         forum: held.forum.clone(),
-        message: Some(v1::ChatMessage { at, author, text, private, ..Default::default() }),
+        message: Some(v1::ChatMessage {
+            at,
+            author,
+            text,
+            private,
+            to_staff: private.then_some(true),
+            ..Default::default()
+        }),
         reason: held.reason.clone(),
         page: Some(held.page.clone()).filter(|page| !page.is_empty()),
         ..subject
@@ -203,8 +210,7 @@ impl Subject {
     /// The author's name as the chat shows it.
     pub fn author(&self) -> Option<String> {
         let author = self.message.as_ref()?.author.as_ref()?;
-        let shown = format!("{} {}", author.name, author.mark.as_deref().unwrap_or_default());
-        Some(display_name(shown.trim_end(), Some(author.id).filter(|user| *user != 0)))
+        Some(display_name(&name_with_mark(author), Some(author.id).filter(|user| *user != 0)))
     }
 
     /// Where the team deals with it.

@@ -19,6 +19,7 @@ use loop_proto::ids::ForumId;
 use tokio::time::{Instant, sleep};
 
 use super::{
+    descriptions::Origin,
     download_files,
     limits::Limits,
     parts::{Calls, decoded},
@@ -184,6 +185,8 @@ impl Calls {
             None if above.is_some() => Err(AccessRefusal::Closed.into()),
             None => Ok(()),
         };
+        let rows: Vec<_> = batch.rows().cloned().collect();
+        batch.take_names(&self.describe(Origin::of(call, deadline), &rows).await?);
         Ok((batch, filled))
     }
 }

@@ -9,10 +9,14 @@ use loop_raft_store::machine::HubState;
 use tokio::time::Instant;
 
 use super::{
+    descriptions::Origin,
     parts::{Calls, decoded},
     programs::Place,
 };
-use crate::{describe::Describer, windows::HubView};
+use crate::{
+    describe::{Describer, names_people},
+    windows::HubView,
+};
 
 /// About what a message's JSON has beside its text.
 const FIELDS_BYTES: usize = 192;
@@ -147,14 +151,14 @@ impl Calls {
         Some(json.into())
     }
 
-    /// Makes the usual page straight from the window's rows. Returns `None` if it needs the people whom its texts can mention.
+    /// Makes the usual page straight from the window's rows. Returns `None` if it needs the people whom its messages name.
     fn newest_page(
         &self,
         call: &ClientCall,
         rows: &[&v1::MessageStored],
         limit: usize,
     ) -> Option<v1::MessagePage> {
-        if rows.iter().any(|row| row.text.contains('@')) {
+        if rows.iter().any(|row| names_people(row)) {
             return None;
         }
         Some(self.page_of(call, rows, (Span::Newest, limit), &People::default()))
@@ -169,7 +173,7 @@ impl Calls {
         deadline: Instant,
     ) -> Result<v1::MessagePage, MessageError> {
         let rows = self.rows(call, asked, forum, (span, limit + 1), deadline).await?;
-        let people = self.people_for(call, &rows, deadline).await?;
+        let people = self.people_for(Origin::of(call, deadline), &rows).await?;
         Ok(self.page_of(call, &Vec::from_iter(&rows), (span, limit), &people))
     }
 
@@ -182,7 +186,7 @@ impl Calls {
         people: &People,
     ) -> v1::MessagePage {
         let (rows, frame) = frame_of(rows, (span, limit));
-        v1::MessagePage { messages: self.describe_among(call, rows.iter().copied(), people), ..frame }
+        v1::MessagePage { messages: self.describe_among(call.forum, rows.iter().copied(), people), ..frame }
     }
 
     /// The newest first.

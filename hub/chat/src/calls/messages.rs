@@ -1,9 +1,9 @@
-//! Finds single messages for a reader, describes messages as the API has them, and counts them.
+//! Finds single messages for a reader, and counts messages.
 
 use std::net::IpAddr;
 
 use futures::{StreamExt, future::BoxFuture, stream};
-use loop_atomjump::{Call, Given, Message, People, Session, State, viewer};
+use loop_atomjump::{Call, Given, Message, Session, State, viewer};
 use loop_hub_gateway::{CallError, ClientCall, ForumError, MessageError, write::Write};
 use loop_proto::{
     ids::{ForumKey, HubTime, MessageId},
@@ -12,10 +12,12 @@ use loop_proto::{
 };
 use tokio::time::Instant;
 
-use super::parts::{Calls, decoded};
+use super::{
+    descriptions::Origin,
+    parts::{Calls, decoded},
+};
 use crate::{
     access::{Original, is_shared_with},
-    describe::{Describer, people_of},
     windows::{HubView, LOADED_MESSAGES, Missing},
 };
 
@@ -93,49 +95,8 @@ impl Calls {
             let forum = call.forum.ok_or(NO_MESSAGE)?;
             let reader = Reader { session_id: &call.request.session_id, address: call.from, forum };
             let row = self.visible_row(reader, id, deadline).await?;
-            self.describe(&call, &[row], deadline).await?.pop().ok_or(NO_MESSAGE)
+            self.describe(Origin::of(&call, deadline), &[row]).await?.pop().ok_or(NO_MESSAGE)
         })
-    }
-
-    /// These rows of the call's forum as the API has them.
-    pub(super) async fn describe(
-        &self,
-        call: &ClientCall,
-        rows: &[v1::MessageStored],
-        deadline: Instant,
-    ) -> Result<Vec<v1::ChatMessage>, CallError> {
-        let people = self.people_for(call, rows, deadline).await?;
-        Ok(self.describe_among(call, rows, &people))
-    }
-
-    pub(super) fn describe_among<'a>(
-        &self,
-        call: &ClientCall,
-        rows: impl IntoIterator<Item = &'a v1::MessageStored>,
-        people: &People,
-    ) -> Vec<v1::ChatMessage> {
-        self.log.read(|state| {
-            let describer = Describer::new(state, call.forum, people);
-            rows.into_iter().map(|row| describer.message(row)).collect()
-        })
-    }
-
-    /// The people whom these rows can mention.
-    pub(super) async fn people_for(
-        &self,
-        call: &ClientCall,
-        rows: &[v1::MessageStored],
-        deadline: Instant,
-    ) -> Result<People, CallError> {
-        if !rows.iter().any(|row| row.text.contains('@')) {
-            return Ok(People::default());
-        }
-        let learn = |view: &HubView<'_>| {
-            let mut people = people_of(view.window);
-            people.learn(rows);
-            Ok(people)
-        };
-        self.windows.read(self.forum_of(call), deadline, learn).await
     }
 
     /// Counts the public messages of each call's forum.

@@ -2,6 +2,7 @@
 
 mod compat;
 mod deletions;
+mod descriptions;
 mod download;
 mod download_files;
 pub mod downloads;
@@ -27,11 +28,13 @@ mod screen;
 mod search;
 mod spreadsheet;
 mod submit;
+mod typing;
 mod unread;
 pub mod waiters;
 mod write;
 
 pub(crate) use deletions::actor;
+pub(crate) use descriptions::Origin;
 pub use parts::Calls;
 pub(crate) use parts::decoded;
 pub use plugins::Plugins;

@@ -10,6 +10,7 @@ use loop_proto::{
 use tokio::time::Instant;
 
 use super::{
+    descriptions::Origin,
     parts::{Calls, decoded},
     read::Entered,
 };
@@ -36,8 +37,9 @@ impl Calls {
                 // In this moment: there is nothing in it any more.
                 Err(_) if self.log.read(|state| state.was_closed(forum)) => Ok(v1::ReadReply::default()),
                 page => {
-                    let mut messages = page?.ok_or(ForumError::ShutOut)?.values();
-                    self.add_roles(call.forum, &mut messages);
+                    let page = page?.ok_or(ForumError::ShutOut)?;
+                    let mut messages = page.values();
+                    self.complete_values(Origin::of(&call, deadline), &mut messages, page.rows()).await;
                     Ok(v1::ReadReply { messages, incomplete: self.windows.lacks_rows(forum) })
                 }
             }

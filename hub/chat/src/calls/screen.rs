@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use loop_atomjump::People;
 use loop_hub_consensus::log::ProposeError;
 use loop_hub_gateway::{CallError, write::Write};
 use loop_proto::{
@@ -17,7 +16,7 @@ use tokio::time::Instant;
 use super::{parts::Calls, refused::not_agreed};
 use crate::{
     access::Original,
-    describe::{Describer, people_of},
+    describe::people_of,
     screening::{FORUM_NAME_BYTES_MAX, Hold, Screening, Verdict},
 };
 
@@ -129,21 +128,6 @@ impl Calls {
             ..Default::default()
         };
         self.log.propose(Body::ChangeSites(change), deadline.saturating_duration_since(Instant::now())).await
-    }
-
-    /// Tells programs which authors are of the staff.
-    pub(crate) fn add_roles<'a>(
-        &self,
-        forum: Option<ForumKey>,
-        messages: impl IntoIterator<Item = &'a mut v1::ForumMessage>,
-    ) {
-        self.log.read(|state| {
-            let people = People::default();
-            let describer = Describer::new(state, forum, &people);
-            for message in messages {
-                describer.role(message.author_id).unwrap_or_default().clone_into(&mut message.author_role);
-            }
-        });
     }
 }
 

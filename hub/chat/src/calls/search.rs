@@ -27,6 +27,7 @@ use sha2::{Digest, Sha224, Sha256};
 use tokio::time::Instant;
 
 use super::{
+    descriptions::Origin,
     parts::{Calls, decoded},
     read::Entered,
 };
@@ -187,7 +188,7 @@ impl Calls {
             let (found, mut pages) = (Vec::from_iter(search.pages()), Vec::new());
             for FoundPage { rows, more, unsearched, .. } in found {
                 pages.push(v1::SearchPage {
-                    messages: self.describe(&call, rows, deadline).await?,
+                    messages: self.describe(Origin::of(&call, deadline), rows).await?,
                     more,
                     unsearched,
                     next: Vec::new(),

@@ -106,6 +106,11 @@ impl Calls {
         write: &mut Write,
         deadline: Instant,
     ) -> Result<Sent, MessageError> {
+        if is_notice(write)
+            && let Some(id) = Box::pin(self.renew_notice(write, deadline)).await
+        {
+            return Ok(Sent::Published(id));
+        }
         let original = self.resolve(write, deadline).await?;
         if write.is_strict {
             self.check_references(write, &original, deadline).await?;

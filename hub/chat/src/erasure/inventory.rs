@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use loop_atomjump::normalize;
+use loop_atomjump::{display_name, normalize};
 use loop_proto::{ids::ForumKey, sites::Scope, v1};
 use loop_raft_store::machine::{
     HubState, Mailbox, level,
@@ -317,7 +317,9 @@ pub(crate) fn describe(state: &HubState, entry: &Entry, user: u32) -> Option<(&'
             (SiteRole::of(site, user).name(), SiteRole::of(site, user) > SiteRole::Visitor, "")
         }
         Value::Member(member) => {
-            let text = || format!("{} {}", member.name, member.page).trim_end().to_owned();
+            let text = || {
+                format!("{} {}", display_name(&member.name, Some(user)), member.page).trim_end().to_owned()
+            };
             return (member.user_id == user).then(|| ("member", text()));
         }
         Value::Conversation(conversation) => {

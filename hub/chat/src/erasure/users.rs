@@ -53,7 +53,7 @@ pub(crate) fn check(state: &HubState, user: u32) -> Result<(), SiteError> {
 #[derive(Clone, Copy)]
 pub(crate) struct Written {
     pub forum: ForumId,
-    key: ForumKey,
+    pub key: ForumKey,
     /// All their messages have higher ids.
     pub after: u32,
     /// The guest whose conversation it was. In this forum only, that user is the same person.

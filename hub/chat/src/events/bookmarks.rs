@@ -20,7 +20,7 @@ use super::{
 };
 use crate::{
     access::Grant,
-    calls::Calls,
+    calls::{Calls, Origin},
     windows::{HubView, LOADED_MESSAGES},
 };
 
@@ -130,7 +130,9 @@ impl Program {
         let undone =
             seen.into_iter().filter(|one| is_added(one.id) && rows.iter().all(|row| row.id != one.id));
         changed.extend(undone);
-        calls.add_roles(Some(*key), messages.iter_mut().chain(&mut changed));
+        let origin = Origin { forum: Some(*key), client: *from, deadline };
+        calls.complete_values(origin, &mut messages, &[]).await;
+        calls.complete_values(origin, &mut changed, &rows).await;
         self.followed = followed;
         let cursor = cursor.map(|cursor| cursor.to_string()).unwrap_or_default();
         self.bookmark = v1::Bookmark { cursor, ..bookmark.unwrap_or_else(|| self.bookmark.clone()) };

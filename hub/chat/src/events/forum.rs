@@ -23,13 +23,13 @@ use loop_raft_store::machine::HubState;
 use prost::Message as _;
 use tokio::{
     sync::watch,
-    time::{Instant, Sleep, sleep_until},
+    time::{Instant, Sleep, sleep, sleep_until},
 };
 
 use super::follow::{Batch, Follower, HEARTBEAT_EVERY, REPLAYED_MAX, Wake, follow};
 use crate::{
     access::Grant,
-    calls::{Calls, decoded},
+    calls::{Calls, Origin, decoded},
     describe::{Describer, people_of},
     sites::status_of,
     watchers::{
@@ -42,6 +42,8 @@ use crate::{
 const TYPING_EVERY: Duration = Duration::from_secs(1);
 /// For so long, a typing event that is due waits for a message with which it can share a write.
 const TYPING_LINGER: Duration = Duration::from_millis(200);
+/// While somebody types, a reader looks so often whether their notice has ended.
+const TYPING_CHECK_EVERY: Duration = Duration::from_secs(2);
 const CHEAP_REPLAY_MAX: u64 = 200;
 
 pub(super) struct ForumFollower {
@@ -71,11 +73,19 @@ struct TypingThrottle {
     next_at: Instant,
     /// While a change is held back, this timer says when to send it even without a message.
     held_until: Option<Pin<Box<Sleep>>>,
+    /// While somebody types, this timer says when to look again.
+    next_check: Option<Pin<Box<Sleep>>>,
 }
 
 impl TypingThrottle {
     /// The event, if it is news and its time has come.
     fn pass(&mut self, typing: Arc<SharedEvent>) -> Option<Arc<SharedEvent>> {
+        if typing.event.count == Some(0) {
+            self.next_check = None;
+        } else if self.next_check.as_ref().is_none_or(|check| check.deadline() <= Instant::now()) {
+            self.next_check = Some(Box::pin(sleep(TYPING_CHECK_EVERY)));
+        }
+
         let is_new =
             self.told.as_ref().map_or(typing.event.count != Some(0), |told| told.event != typing.event);
         if is_new && Instant::now() < self.next_at {
@@ -149,11 +159,13 @@ impl Follower for ForumFollower {
 
     async fn woken(&mut self) -> Wake {
         let typing_due = OptionFuture::from(self.typing.held_until.as_mut());
+        let check_due = OptionFuture::from(self.typing.next_check.as_mut());
         let recounted = async { self.people.as_mut()?.changes.changed().await.ok() };
         tokio::select! {
             biased;
             () = self.place.changed() => Wake::Change,
             Some(()) = typing_due => Wake::Change,
+            Some(()) = check_due => Wake::Change,
             Some(()) = recounted => Wake::Recount,
         }
     }
@@ -200,7 +212,7 @@ impl ForumFollower {
             group_id: calls.log.group_id(),
             calls,
             place,
-            typing: TypingThrottle { told: None, next_at: now, held_until: None },
+            typing: TypingThrottle { told: None, next_at: now, held_until: None, next_check: None },
             status: None,
             rows_version,
             check_at: now + HEARTBEAT_EVERY,
@@ -303,7 +315,8 @@ impl ForumFollower {
                 return Ok(None);
             }
             log.read(|state| journal.update(state, (group_id, key), || people_of(view.window)));
-            let typing = journal.typing(view.window, |author| {
+            let is_shown = |notice: &v1::MessageStored| !self.calls.time_left_of(notice).is_zero();
+            let typing = journal.typing(view.window, is_shown, |author| {
                 log.read(|state| Describer::new(state, Some(key), &Default::default()).identify(author));
             });
             if shared.last_look.as_ref().is_none_or(|last| last.state_version < state_version) {
@@ -337,9 +350,23 @@ impl ForumFollower {
         };
         let (mut batch, record) =
             changes.unwrap_or_else(|| (vec![SharedEvent::new(event("reset", Some(now)))], newest));
+        name_recipients(&self.calls, Origin { forum: Some(key), client: self.from, deadline }, &mut batch)
+            .await;
         self.cursor = Some(EventCursor::new(record, forum, group_id));
         batch.extend(self.typing.pass(typing));
         Ok(batch)
+    }
+}
+
+/// Names the recipients in a reader's private events. The journal cannot wait for that look-up.
+async fn name_recipients(calls: &Calls, origin: Origin, batch: &mut Batch) {
+    for shared in batch {
+        let Some(message) = shared.event.message.as_ref().filter(|message| message.to.is_some()) else {
+            continue;
+        };
+        let mut message = message.clone();
+        Box::pin(calls.name_recipient(origin, &mut message)).await;
+        *shared = SharedEvent::new(v1::ForumEvent { message: Some(message), ..shared.event.clone() });
     }
 }
 

@@ -350,6 +350,7 @@ impl SiteFollower {
                     author,
                     text: held.text.clone(),
                     private: held.to_staff,
+                    to_staff: held.to_staff.then_some(true),
                     ..Default::default()
                 };
                 let (forum, reason) = (Some(held.forum.clone()), Some(held.reason.clone()));

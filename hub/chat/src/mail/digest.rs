@@ -3,7 +3,7 @@
 use loop_atomjump::Words;
 use loop_proto::v1::Topic;
 
-use crate::outbox::Subject;
+use crate::{describe::name_in, outbox::Subject};
 
 /// The messages that a digest quotes. It counts the others.
 pub(super) const QUOTED_MAX: usize = 20;
@@ -27,8 +27,7 @@ pub(super) fn paragraphs(words: &Words, parts: &[Part], more: u32) -> Vec<String
         };
         match subject.message.as_ref().zip(subject.author()) {
             Some((message, author)) => {
-                let author =
-                    if author.is_empty() { words.say("nobody").to_owned() } else { one_line(&author) };
+                let author = one_line(&name_in(words, &author));
                 text.push(format!("{}\n{}", words.say_of(heading, &author), quoted(&message.text)));
             }
             None => text.push(words.say("mail-digest-hidden").to_owned()),

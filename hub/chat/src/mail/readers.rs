@@ -22,7 +22,7 @@ use super::{
     letters::Notice,
     news::{Audience, QUIET_MS},
 };
-use crate::{access::Grant, windows::Windows};
+use crate::{access::Grant, describe::name_in, windows::Windows};
 
 /// How long a forum's replicas may take to say who subscribes.
 const ROWS_WITHIN: Duration = Duration::from_secs(5);
@@ -104,10 +104,7 @@ impl Readers {
         users.sort_unstable();
 
         let (name, language) = self.place(TaskId::new(Queue::position(&notice.key)));
-        let author = match message.author_name.as_str() {
-            "" => language.say("nobody").to_owned(),
-            name => loop_atomjump::display_name(name, message.author_id),
-        };
+        let author = name_in(language, &Message::from_row(&message).author.display_name());
         let link = |name: Vec<u8>| {
             let name = percent_encode(&name, NON_ALPHANUMERIC);
             format!("{}/search-secure.php?uniqueFeedbackId={name}", self.public_url)

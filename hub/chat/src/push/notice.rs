@@ -8,7 +8,7 @@ use loop_proto::{
 use serde::Serialize;
 
 use super::plain_text::plain_text;
-use crate::outbox::Subject;
+use crate::{describe::name_in, outbox::Subject};
 
 /// A phone shows a few lines, and a tap shows the rest. These limits also keep a notice within one encrypted record.
 const TEXT_CHARS_MAX: usize = 250;
@@ -58,8 +58,7 @@ impl Notice {
             return Self { title: site_name, body, link: inbox, tag: tag.to_owned(), unsubscribe: false };
         };
 
-        let author = subject.author().filter(|name| !name.is_empty());
-        let author = shortened(author.as_deref().unwrap_or(words.say("nobody")), NAME_CHARS_MAX);
+        let author = shortened(&name_in(words, &subject.author().unwrap_or_default()), NAME_CHARS_MAX);
         let text = subject.message.as_ref().map(|message| text_of(message, words)).unwrap_or_default();
         let for_moderators = |heading| format!("{}\n{text}", words.say_of(heading, &author));
         let (title, body) = match subject.topic {

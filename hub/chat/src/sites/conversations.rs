@@ -1,7 +1,7 @@
 //! The conversations in a site's inbox, which its staff share.
 
 use futures::{StreamExt, stream};
-use loop_atomjump::{Message, People, State};
+use loop_atomjump::{Message, People, State, name_with_mark};
 use loop_hub_gateway::{CallError, SiteError};
 use loop_proto::{ids::ForumKey, sites::Scope, v1};
 use loop_raft_store::machine::{
@@ -117,21 +117,22 @@ async fn message(
     let found =
         if is_pending { Err(CallError::Pending) } else { cx.calls.windows.row(grant, id, until).await };
     match found {
-        Ok(row) => row.and_then(|row| cx.read(|state| site_message(state, key, &row))),
+        Ok(row) => row.and_then(|row| cx.read(|state| site_message(state, key, &row, &People::default()))),
         Err(_) => Some(v1::SiteMessage { id, unavailable: true, ..Default::default() }),
     }
 }
 
-/// A row as staff read it; `None` unless it is a published message.
+/// A row as staff read it; `None` unless it is a published message. The team's answers need no `people` to name their recipient.
 pub(super) fn site_message(
     state: &HubState,
     forum: ForumKey,
     row: &v1::MessageStored,
+    people: &People,
 ) -> Option<v1::SiteMessage> {
     let message = Some(Message::from_row(row)).filter(|message| message.state == State::Published)?;
-    let mut author = message.author.to_wire();
-    Describer::new(state, Some(forum), &People::default()).identify(&mut author);
-    let shown = if author.name == message.author.name { message.author.shown } else { &author.name };
+    let v1::ChatMessage { author, recipient, to_staff, .. } =
+        Describer::new(state, Some(forum), people).message(row);
+    let author = author?;
     let home = home_of(state.sites(), forum, row);
     let answered = home.as_ref().filter(|home| ![home.guest, home.holder].contains(&author.id));
     let reaction =
@@ -140,7 +141,7 @@ pub(super) fn site_message(
         id: message.id,
         at_s: message.at_s,
         user_id: author.id,
-        name: inbox::shown(shown, author.id),
+        name: name_with_mark(&author),
         role: author.role.clone().unwrap_or_default(),
         text: message.text.to_owned(),
         private: message.is_private(),
@@ -151,7 +152,8 @@ pub(super) fn site_message(
         to: answered.map(|home| home.holder).or(row.whisper_to_id.filter(|_| home.is_none())).unwrap_or(0),
         conversation: home.map(|home| conversation_id(&home.key)).unwrap_or_default(),
         signed_on: author.signed_on.is_some(),
-        ..Default::default()
+        recipient: recipient.as_ref().map(name_with_mark).unwrap_or_default(),
+        to_staff: to_staff.is_some(),
     })
 }
 

@@ -14,7 +14,7 @@ use super::{
     context::{Context, Reply},
     conversations::site_message,
 };
-use crate::{access::Grant, erasure::expiry::forums_of};
+use crate::{access::Grant, calls::Origin, erasure::expiry::forums_of, windows::CheckedRow};
 
 /// A part ends after so many bytes of messages, or after so long.
 const PART_BYTES: usize = 1 << 20;
@@ -38,9 +38,14 @@ pub(super) async fn part(cx: &Context<'_>, from: v1::ExportPosition) -> Reply {
         let is_full = loop {
             let rows = walk.next().await?.unwrap_or_default();
             bytes += rows.iter().map(|row| row.text.len() + 100).sum::<usize>();
+            let mut rows: Vec<_> = rows.into_iter().map(CheckedRow::into_inner).collect();
+            cx.read(|state| rows.retain(|row| is_exported(state, (site, key), user, row)));
+            let people = cx
+                .calls
+                .people_for(Origin { forum: Some(key), client, deadline: cx.deadline }, &rows)
+                .await?;
             cx.read(|state| {
-                let own = rows.iter().filter(|row| is_exported(state, (site, key), user, row));
-                messages.extend(own.filter_map(|row| site_message(state, key, row)));
+                messages.extend(rows.iter().filter_map(|row| site_message(state, key, row, &people)))
             });
             let is_full = bytes >= PART_BYTES || Instant::now() >= until;
             if is_full || walk.is_over() {

@@ -10,7 +10,7 @@ use std::{
 use data_encoding::HEXLOWER;
 use futures::{StreamExt, stream};
 use loop_atomjump::{
-    Message, display_name,
+    Message, display_name, name_with_mark,
     post::{Addressing, Post, Recipient},
 };
 use loop_hub_gateway::{
@@ -31,7 +31,7 @@ use tokio::time::Instant;
 use super::context::{Context, Reply, page};
 use crate::{
     access::Grant,
-    calls::Committed,
+    calls::{Committed, Origin},
     describe::Known,
     inbox_items::{KINDS, arrival, item_id, item_key},
 };
@@ -132,7 +132,15 @@ async fn item(
     match cx.calls.windows.row(grant, message_id, until).await {
         Ok(Some(row)) if row.active && row.author_id.unwrap_or(0) == user_id => {
             let message = Message::from_row(&row);
+            let origin = Origin {
+                forum: ForumKey::from_bytes(&forum_key),
+                client: Ipv4Addr::UNSPECIFIED.into(),
+                deadline: until,
+            };
+            let described = cx.calls.describe(origin, std::slice::from_ref(&row)).await.unwrap_or_default();
+            let recipient = described.first().and_then(|described| described.recipient.as_ref());
             v1::InboxItem {
+                recipient: recipient.map(name_with_mark).unwrap_or_default(),
                 forum,
                 author: shown(message.author.shown, user_id),
                 text: message.text.to_owned(),

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use loop_atomjump::{Message, traces};
+use loop_atomjump::{display_name, name_with_mark, traces};
 use loop_hub_gateway::SiteError;
 use loop_proto::{ids::EmailKey, uploads::Variant, v1};
 use loop_raft_store::machine::{HubState, PersonalData};
@@ -14,6 +14,7 @@ use super::{
 };
 use crate::{
     access::Grant,
+    calls::Origin,
     erasure::{
         inventory,
         purge::PORTION,
@@ -50,6 +51,7 @@ async fn profile(cx: &Context<'_>, user_id: u32) -> v1::PersonalData {
     let mut data = v1::PersonalData::default();
     let of_no_site =
         |kind: &str, text| v1::PersonalRecord { site: String::new(), kind: kind.to_owned(), text };
+    let shown = |name: &str| display_name(name, Some(user_id));
     let account = cx.read(|state| state.accounts().of_user(user_id).cloned());
     for record in cx.read(HubState::inventory) {
         match record {
@@ -65,17 +67,18 @@ async fn profile(cx: &Context<'_>, user_id: u32) -> v1::PersonalData {
                 let keys = sweep::sessions_of(&cx.calls.log, user_id);
                 cx.read(|state| {
                     let sessions = keys.iter().filter_map(|key| state.session(key));
-                    data.sites.extend(sessions.map(|session| of_no_site("session", session.name.clone())));
+                    data.sites.extend(sessions.map(|session| of_no_site("session", shown(&session.name))));
                     data.name = state
                         .session(cx.session_id())
-                        .map(|session| session.name.clone())
+                        .map(|session| shown(&session.name))
                         .unwrap_or_default();
                 });
             }
             PersonalData::Account => {
                 let Some(account) = account.clone() else { continue };
                 data.registered_at_s = account.opened_at.seconds();
-                (data.email, data.name, data.language) = (account.email, account.name, account.language);
+                (data.email, data.name, data.language) =
+                    (account.email, shown(&account.name), account.language);
             }
             PersonalData::Images => {
                 let group = cx.calls.log.group_id();
@@ -137,7 +140,7 @@ async fn add_forums(
     let listed = users::written_in(cx.calls, user).await;
     // What a guest has handed over is their heir's, and no longer for whoever has their session.
     let is_theirs = |one: &Written| one.forum.get() >= from.forum_id && !one.is_handed_over;
-    for Written { forum, after: first, guest, .. } in listed.into_iter().filter(is_theirs) {
+    for Written { forum, key, after: first, guest, .. } in listed.into_iter().filter(is_theirs) {
         let after = if forum.get() == from.forum_id { from.after_message_id.max(first) } else { first };
         let mut walk = cx.calls.walk(Grant::of_hub(forum), after).for_client(client, cx.deadline);
         let (row, subscribers) = cx.calls.windows.head(forum, cx.deadline).await?;
@@ -148,9 +151,17 @@ async fn add_forums(
         };
         // Each part reads at least one page, so that the export comes to its end.
         while !walk.is_over() && (pages == 0 || pages < PART_PAGES && Instant::now() < until) {
-            for row in walk.next().await?.iter().flatten() {
-                guest.into_iter().chain([user]).for_each(|user| add_message(&mut part, row, user));
+            let mut own = Vec::new();
+            for row in walk.next().await?.into_iter().flatten() {
+                for user in guest.into_iter().chain([user]) {
+                    add_reactions(&mut part, &row, user);
+                    if row.author_id == Some(user) && row.status() == v1::MessageStatus::Final {
+                        own.push(v1::MessageStored::clone(&row));
+                    }
+                }
             }
+            let origin = Origin { forum: Some(key), client, deadline: cx.deadline };
+            part.messages.extend(cx.calls.describe(origin, &own).await?.into_iter().map(exported));
             pages += 1;
         }
         // An unindexed forum is read for people who may never have been in it.
@@ -167,18 +178,20 @@ async fn add_forums(
     Ok(None)
 }
 
-fn add_message(part: &mut v1::PersonalForum, row: &v1::MessageStored, user: u32) {
-    if row.author_id == Some(user) && row.status() == v1::MessageStatus::Final {
-        let message = Message::from_row(row);
-        part.messages.push(v1::PersonalMessage {
-            id: row.id,
-            at_s: row.shouted_at_s,
-            name: message.author.shown.to_owned(),
-            text: message.text.to_owned(),
-            private: message.is_private(),
-            ..Default::default()
-        });
+fn exported(message: v1::ChatMessage) -> v1::PersonalMessage {
+    v1::PersonalMessage {
+        id: message.id,
+        at_s: message.at,
+        name: message.author.as_ref().map(name_with_mark).unwrap_or_default(),
+        private: message.private,
+        to: message.to(),
+        recipient: message.recipient.as_ref().map(name_with_mark).unwrap_or_default(),
+        to_staff: message.to_staff(),
+        text: message.text,
     }
+}
+
+fn add_reactions(part: &mut v1::PersonalForum, row: &v1::MessageStored, user: u32) {
     let own = traces::reactions(row).into_iter().filter(|reaction| reaction.user_ids.contains(&user));
     part.reactions.extend(own.map(|reaction| v1::PersonalMessage {
         id: row.id,

@@ -2,7 +2,7 @@
 //!
 //! A message has one entry, for its newest change. So a reader who is behind gets the present state, and never what was erased.
 
-use std::{collections::VecDeque, sync::Arc};
+use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use loop_atomjump::{ForumWindow, Message, People, State};
 use loop_hub_gateway::{EventCursor, SharedEvent};
@@ -13,6 +13,7 @@ use loop_proto::{
 };
 use loop_raft_store::machine::{HubState, Record};
 use prost::Message as _;
+use tokio::time::Instant;
 
 use crate::describe::Describer;
 
@@ -23,6 +24,8 @@ const WAITING_MAX: usize = 4096;
 /// The texts of the entries together. Readers who are further behind read the log themselves.
 const BYTES_MAX: usize = 1 << 20;
 const TYPING_NAMED_MAX: usize = 5;
+/// Notices end and are renewed without a record. So while a forum has any, it is worked out again after this time who types.
+const TYPING_KEPT_FOR: Duration = Duration::from_secs(1);
 
 /// One event.
 struct Entry {
@@ -58,7 +61,14 @@ pub(crate) struct Journal {
     /// The last record that it was given.
     through: u64,
     /// Who types; `None`: that was not worked out since the last change.
-    typing: Option<Arc<SharedEvent>>,
+    typing: Option<Typists>,
+}
+
+/// The event that says who types.
+struct Typists {
+    event: Arc<SharedEvent>,
+    /// `None`: it holds until the next change.
+    holds_until: Option<Instant>,
 }
 
 /// An event of a type without fields.
@@ -244,7 +254,7 @@ impl Journal {
 
     /// Like [`Self::since`], with who types, if that is the same for all readers and was worked out already.
     pub fn for_everybody_since(&self, after: u64) -> Option<(Vec<Arc<SharedEvent>>, Arc<SharedEvent>)> {
-        let typing = self.typing.clone().filter(|_| self.waiting.is_empty())?;
+        let typing = self.known_typing().filter(|_| self.waiting.is_empty())?;
         let mut new = self.entries.iter().rev().take_while(|entry| entry.record > after);
         if new.any(|entry| entry.private.is_some()) {
             return None;
@@ -253,25 +263,37 @@ impl Journal {
         Some((events, typing))
     }
 
-    /// Who types where all can see it. `identify` adds what the hubs know of each.
+    fn known_typing(&self) -> Option<Arc<SharedEvent>> {
+        let known = self.typing.as_ref()?;
+        known.holds_until.is_none_or(|until| Instant::now() < until).then(|| known.event.clone())
+    }
+
+    /// Who types where all can see it. `is_shown` says whether a notice still counts, and `identify` adds what the hubs know of each author.
     pub fn typing(
         &mut self,
         window: Option<&ForumWindow>,
+        is_shown: impl Fn(&v1::MessageStored) -> bool,
         identify: impl Fn(&mut v1::MessageAuthor),
     ) -> Arc<SharedEvent> {
-        let work_out = || {
-            let rows = window.into_iter().flat_map(|window| window.active_before(None));
-            let notices = rows.filter(|row| row.status() == v1::MessageStatus::Typing).map(Message::from_row);
-            let mut typing: Vec<_> =
-                notices.filter(|notice| !notice.is_private()).map(|notice| notice.author.to_wire()).collect();
-            typing.sort_by_key(|author| author.id);
-            typing.dedup_by_key(|author| author.id);
-            let count = u32::try_from(typing.len()).ok();
-            typing.truncate(TYPING_NAMED_MAX);
-            typing.iter_mut().for_each(identify);
-            SharedEvent::new(v1::ForumEvent { typing, count, ..event("typing", None) })
-        };
-        self.typing.get_or_insert_with(work_out).clone()
+        if let Some(known) = self.known_typing() {
+            return known;
+        }
+        let rows = window.into_iter().flat_map(|window| window.active_before(None));
+        let notices: Vec<_> = rows.filter(|row| row.status() == v1::MessageStatus::Typing).collect();
+        let holds_until = (!notices.is_empty()).then(|| Instant::now() + TYPING_KEPT_FOR);
+
+        let shown = notices.into_iter().filter(|row| is_shown(row)).map(Message::from_row);
+        let mut typing: Vec<_> =
+            shown.filter(|notice| !notice.is_private()).map(|notice| notice.author.to_wire()).collect();
+        typing.sort_by_key(|author| author.id);
+        typing.dedup_by_key(|author| author.id);
+        let count = u32::try_from(typing.len()).ok();
+        typing.truncate(TYPING_NAMED_MAX);
+        typing.iter_mut().for_each(identify);
+
+        let event = SharedEvent::new(v1::ForumEvent { typing, count, ..event("typing", None) });
+        self.typing = Some(Typists { event: event.clone(), holds_until });
+        event
     }
 }
 

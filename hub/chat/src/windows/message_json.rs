@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use loop_proto::v1;
 
-use crate::describe::{Describer, Standing};
+use crate::describe::{Describer, Standing, names_people};
 
 /// This is more than the longest page. Readers who see different private messages need different ones.
 const MESSAGES_MAX: usize = 256;
@@ -35,7 +35,7 @@ impl Entry {
 }
 
 impl MessageJson {
-    /// Appends these messages to `out`, with commas between them. Returns `false` if one of them may mention somebody.
+    /// Appends these messages to `out`, with commas between them. Returns `false` if one of them may mention somebody, or has a recipient.
     pub fn write(
         &mut self,
         rows: &[&v1::MessageStored],
@@ -52,7 +52,7 @@ impl MessageJson {
                 out.extend_from_slice(&entry.json);
                 continue;
             }
-            if row.text.contains('@') {
+            if names_people(row) {
                 return false;
             }
 

@@ -1,4 +1,4 @@
-//! How many browsers show a forum at the moment, through whichever hub.
+//! How many browsers show a forum at the moment, and who still types, through whichever hub.
 //!
 //! Soft state: each hub counts its own, and is told the others' numbers. Whoever is shut out of a forum neither counts nor is told.
 
@@ -13,15 +13,17 @@ use loop_proto::{ids::ForumKey, v1};
 use parking_lot::Mutex;
 use tokio::{
     sync::{mpsc, watch},
-    time::{MissedTickBehavior, interval},
+    time::{Instant, MissedTickBehavior, interval},
 };
 use tonic::Status;
+
+use super::renewals::Renewals;
 
 /// Nobody is woken for a higher number: where thousands come and go, each of them would be told of each other.
 const COUNTED_MAX: usize = 100;
 /// Forums of one hub that are counted at once.
 const FORUMS_MAX: usize = 65_536;
-/// Forums in one message to another hub.
+/// Forums in one message to another hub, and as many renewed notices.
 const TOLD_MAX: usize = 1024;
 /// How often the other hubs are told.
 const TICK: Duration = Duration::from_secs(1);
@@ -39,6 +41,9 @@ struct Inner {
     untold: BTreeMap<u64, Untold>,
     /// Numbers seats and links.
     last_id: u64,
+    renewals: Renewals,
+    /// The typing notices that were renewed here, and that are to be told on each link.
+    untold_renewals: BTreeMap<u64, BTreeSet<u32>>,
 }
 
 /// Which page has a seat: by the number that it gives itself, else by ours.
@@ -89,11 +94,28 @@ impl Company {
         self.0.lock().total(forum)
     }
 
+    /// Notes that the author of a typing notice still types, and tells the other hubs.
+    pub fn renew_notice(&self, notice: u32) {
+        let mut inner = self.0.lock();
+        inner.renewals.renew(notice, Instant::now());
+        for untold in inner.untold_renewals.values_mut().filter(|untold| untold.len() < FORUMS_MAX) {
+            untold.insert(notice);
+        }
+    }
+
+    /// Returns for how much longer the last renewal of a typing notice counts.
+    pub fn time_left_of_notice(&self, notice: u32) -> Duration {
+        self.0.lock().renewals.time_left(notice, Instant::now())
+    }
+
     /// What another hub says of its browsers.
     pub fn heard(&self, hub: u64, news: &v1::Company) {
         let mut inner = self.0.lock();
         if news.whole {
             inner.lost(hub);
+        }
+        for notice in &news.typing {
+            inner.renewals.renew(*notice, Instant::now());
         }
         for told in &news.forums {
             if let Some(forum) = ForumKey::from_bytes(&told.key) {
@@ -111,6 +133,7 @@ impl Company {
         let mut inner = self.0.lock();
         let id = inner.next_id();
         inner.untold.insert(id, Untold { everything: true, ..Untold::default() });
+        inner.untold_renewals.insert(id, BTreeSet::new());
         Teller { company: self.clone(), id }
     }
 }
@@ -190,6 +213,7 @@ impl Inner {
     /// What has not been told on a link yet.
     fn news(&mut self, link: u64) -> Vec<v1::Company> {
         let untold = self.untold.get_mut(&link).map(std::mem::take).unwrap_or_default();
+        let renewed = self.untold_renewals.get_mut(&link).map(std::mem::take).unwrap_or_default();
         let told = |forum: &ForumKey| {
             let browsers = self.here.get(forum).map_or(0, |here| here.seats.len());
             let browsers = u32::try_from(browsers).unwrap_or(u32::MAX);
@@ -199,11 +223,11 @@ impl Inner {
             true => self.here.keys().map(told).collect(),
             false => untold.forums.iter().map(told).collect(),
         };
-        let parts = forums.len().div_ceil(TOLD_MAX).max(usize::from(untold.everything));
+        let parts = forums.len().max(renewed.len()).div_ceil(TOLD_MAX).max(usize::from(untold.everything));
         let part = |n: usize| v1::Company {
             whole: untold.everything && n == 0,
             forums: forums.iter().skip(n * TOLD_MAX).take(TOLD_MAX).cloned().collect(),
-            ..Default::default()
+            typing: renewed.iter().skip(n * TOLD_MAX).take(TOLD_MAX).copied().collect(),
         };
         (0..parts).map(part).collect()
     }
@@ -243,7 +267,9 @@ impl Teller {
 
 impl Drop for Teller {
     fn drop(&mut self) {
-        self.company.0.lock().untold.remove(&self.id);
+        let mut inner = self.company.0.lock();
+        inner.untold.remove(&self.id);
+        inner.untold_renewals.remove(&self.id);
     }
 }
 
@@ -296,6 +322,18 @@ mod tests {
         assert!(to_two.news().is_empty(), "nothing has changed since");
         two.lost(1);
         assert_eq!(*bens.borrow(), 1);
+    }
+
+    #[test]
+    fn a_renewed_notice_is_told_to_other_hubs_once() {
+        let one = Arc::new(Company::default());
+        let two = Company::default();
+        let to_two = one.teller();
+        to_two.news();
+        one.renew_notice(7);
+        to_two.news().iter().for_each(|news| two.heard(1, news));
+        assert_eq!([7, 8].map(|notice| two.time_left_of_notice(notice).is_zero()), [false, true]);
+        assert!(to_two.news().is_empty());
     }
 
     #[test]

@@ -23,6 +23,7 @@ pub mod presence;
 mod process;
 #[doc(hidden)]
 pub mod refused;
+pub mod renewals;
 pub mod rows;
 mod serve;
 mod tell_realtime;

@@ -1,0 +1,155 @@
+//! Describes rows as the API has them, after looking up the people whom they name: those who are mentioned, and recipients.
+//!
+//! A row has only the id of its recipient. The name comes from that user's own messages in the forum.
+
+use std::{collections::BTreeSet, net::IpAddr};
+
+use loop_atomjump::{People, name_with_mark};
+use loop_hub_gateway::{CallError, ClientCall};
+use loop_proto::{
+    ids::{ForumId, ForumKey},
+    v1,
+};
+use tokio::time::Instant;
+
+use super::{parts::Calls, screen::ROWS_WITHIN};
+use crate::{
+    access::Grant,
+    describe::{Describer, names_people, people_of},
+    windows::HubView,
+};
+
+/// Says whose rows are described, and for whom.
+#[derive(Clone, Copy)]
+pub(crate) struct Origin {
+    pub forum: Option<ForumKey>,
+    /// This client pays for what peers are asked.
+    pub client: IpAddr,
+    pub deadline: Instant,
+}
+
+impl Origin {
+    pub const fn of(call: &ClientCall, deadline: Instant) -> Self {
+        Self { forum: call.forum, client: call.from, deadline }
+    }
+}
+
+impl Calls {
+    /// Returns these rows as the API has them.
+    pub(crate) async fn describe(
+        &self,
+        origin: Origin,
+        rows: &[v1::MessageStored],
+    ) -> Result<Vec<v1::ChatMessage>, CallError> {
+        let people = self.people_for(origin, rows).await?;
+        Ok(self.describe_among(origin.forum, rows, &people))
+    }
+
+    /// Does the same for a caller who has looked up the people.
+    pub(crate) fn describe_among<'a>(
+        &self,
+        forum: Option<ForumKey>,
+        rows: impl IntoIterator<Item = &'a v1::MessageStored>,
+        people: &People,
+    ) -> Vec<v1::ChatMessage> {
+        self.log.read(|state| {
+            let describer = Describer::new(state, forum, people);
+            rows.into_iter().map(|row| describer.message(row)).collect()
+        })
+    }
+
+    /// Looks up the people whom these rows can name.
+    pub(crate) async fn people_for(
+        &self,
+        origin: Origin,
+        rows: &[v1::MessageStored],
+    ) -> Result<People, CallError> {
+        if !rows.iter().any(names_people) {
+            return Ok(People::default());
+        }
+        let forum = origin.forum.and_then(|key| self.log.read(|state| state.forum_by_key(key)));
+        let recent = |view: &HubView<'_>| Ok(people_of(view.window));
+        let mut people = self.windows.read(forum, origin.deadline, recent).await?;
+        people.learn(rows);
+        if let Some(forum) = forum {
+            Box::pin(self.learn_earlier_recipients(origin, forum, rows, &mut people)).await;
+        }
+        Ok(people)
+    }
+
+    /// Reads the first messages of those recipients who have not written lately. If the peers are too slow, they stay unnamed.
+    async fn learn_earlier_recipients(
+        &self,
+        origin: Origin,
+        forum: ForumId,
+        rows: &[v1::MessageStored],
+        people: &mut People,
+    ) {
+        let unnamed: BTreeSet<u32> = self.log.read(|state| {
+            let describer = Describer::new(state, origin.forum, people);
+            rows.iter().filter_map(|row| describer.unnamed_recipient(row)).collect()
+        });
+        let until = origin.deadline.min(Instant::now() + ROWS_WITHIN);
+        for user in unnamed {
+            let written = self.log.read(|state| state.authors().forums_of(user));
+            let Some((_, after)) = written.into_iter().find(|(other, _)| *other == forum) else { continue };
+            let mut walk = self.walk(Grant::of_hub(forum), after).for_client(origin.client, until);
+            let Ok(page) = walk.next().await else { return };
+            let page = page.unwrap_or_default();
+            people.learn(page.iter().rev().map(|row| &**row).filter(|row| row.author_id == Some(user)));
+        }
+    }
+
+    /// Names the recipient of a private message that was described without a look-up. Its reader has been allowed to see it.
+    pub(crate) async fn name_recipient(&self, origin: Origin, message: &mut v1::ChatMessage) {
+        if let Some(described) = self.describe_again(origin, message.id, &[]).await {
+            message.recipient = described.recipient;
+            message.to_staff = described.to_staff;
+        }
+    }
+
+    /// Adds what the hubs know to the messages of `Read` and `Watch`: roles, the names of staff, and recipients.
+    ///
+    /// `rows` are those of their rows that the caller has at hand.
+    pub(crate) async fn complete_values(
+        &self,
+        origin: Origin,
+        messages: &mut [v1::ForumMessage],
+        rows: &[v1::MessageStored],
+    ) {
+        self.log.read(|state| {
+            let people = People::default();
+            let describer = Describer::new(state, origin.forum, &people);
+            for message in messages.iter_mut() {
+                let name = std::mem::take(&mut message.author);
+                let mut author = v1::MessageAuthor { id: message.author_id, name, ..Default::default() };
+                describer.identify(&mut author);
+                message.author = author.name;
+                message.author_role = author.role.unwrap_or_default();
+            }
+        });
+        for message in messages {
+            if message.whisper
+                && let Some(described) = self.describe_again(origin, message.id, rows).await
+            {
+                message.to_staff = described.to_staff();
+                message.recipient = described.recipient.as_ref().map(name_with_mark).unwrap_or_default();
+            }
+        }
+    }
+
+    /// Describes a private message by its id. Its row is fetched unless it is among `rows`. Returns `None` if it cannot be had now.
+    async fn describe_again(
+        &self,
+        origin: Origin,
+        id: u32,
+        rows: &[v1::MessageStored],
+    ) -> Option<v1::ChatMessage> {
+        let forum = self.log.read(|state| state.forum_by_key(origin.forum?))?;
+        let row = match rows.iter().find(|row| row.id == id) {
+            Some(row) => row.clone(),
+            None => self.windows.row(Grant::of_hub(forum), id, origin.deadline).await.ok()??,
+        };
+        self.describe(origin, &[row]).await.ok()?.pop()
+    }
+}
