@@ -11,9 +11,10 @@ fn tell(story: &str) {
 
 #[test]
 fn unit_tests_of_the_chat_page_pass() {
-    for unit in
-        ["core", "failover", "answers", "host", "feed", "format", "sending", "sharing", "storage", "widget"]
-    {
+    for unit in [
+        "core", "failover", "answers", "host", "feed", "format", "sending", "sharing", "storage", "unread",
+        "walk", "widget",
+    ] {
         tell(&format!("chat/{unit}.test.mjs"));
     }
 }

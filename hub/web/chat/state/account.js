@@ -238,6 +238,28 @@ export const account = {
   },
 
   /**
+   * Logs in, and ends the run. After a failure it resolves with the error's text, which is empty for a wrong password.
+   * @param {string} address
+   * @param {string} password
+   * @param {boolean} leavesGuest Somebody else has written as the guest, so nothing of theirs comes along.
+   */
+  async logIn(address, password, leavesGuest) {
+    const guestName = leavesGuest ? '' : account.name;
+    const { code, error } = await account.confirm([['email-opt', address], ['pd', password], leavesGuest ? ['leave_guest', '1'] : ['your-name-opt', guestName]]);
+    if (!['LOGGED_IN', 'NEW_USER'].includes(code)) {
+      return error;
+    }
+    const isNewAccount = code === 'NEW_USER';
+    const handover = { said: text(isNewAccount ? 'new-account' : 'logged-in', address), isInSettings: true, guestName, isNewAccount };
+    if (leavesGuest) {
+      person.leave(handover, session());
+    } else {
+      person.change(handover);
+    }
+    return '';
+  },
+
+  /**
    * Logs this browser out at once. The hub hears of it as soon as it can.
    * @param {import('./person.js').Handover} handover
    */

@@ -1,7 +1,7 @@
 // Makes a browser forget a person who has left, with or without the hub. The chat and the inbox share this, so it knows nothing of either.
 
 import { isRetryable, nextPause } from '../core/retry.js';
-import { later, lifetime } from './lifetime.js';
+import { later, lifetime, listen } from './lifetime.js';
 import { store, storeOf, uniqueNumber, windowStore } from './store.js';
 
 /**
@@ -93,7 +93,9 @@ export const isSessionChanging = () => Math.abs(Date.now() - windowStore.get('ch
 
 let changes = 0;
 const endChanges = () => windowStore.set('changing', null);
-lifetime.ending.on(() => changes && endChanges());
+const abandonChanges = () => changes && endChanges();
+lifetime.ending.on(abandonChanges);
+listen(window, 'pagehide', abandonChanges);
 
 /**
  * Runs requests that may give the session a new id, such as a login.

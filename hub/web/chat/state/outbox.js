@@ -8,6 +8,7 @@ import { account } from './account.js';
 import { isAfterUpgrade, session, signedInSite } from './api.js';
 import { connection } from './connection.js';
 import { attempt, deliver, explain, lookUp } from './delivery.js';
+import { isSessionChanging } from './departure.js';
 import { feed, timeline } from './feed.js';
 import { ownFrame } from './inbox.js';
 import { later } from './lifetime.js';
@@ -28,6 +29,8 @@ const ACTIONS_MAX = 50;
 const SHOWN_MS = 3000;
 /** Then a read shows whether the hub answers at all. */
 const LATE_MS = 2000;
+/** A login is usually answered within this time. */
+const CHANGED_MS = 300;
 
 /** @type {Pending[]} */
 let actions = [];
@@ -201,7 +204,10 @@ async function advance(action) {
   if (action.refusal) {
     return;
   }
-  if (action.user && action.user !== account.standing?.user) {
+  if (isSessionChanging()) {
+    // In the old session, the action would be a new guest's.
+    timer = later(flush, CHANGED_MS);
+  } else if (action.user && action.user !== account.standing?.user) {
     await resolveAuthor(action);
   } else if (isDoubtful(action)) {
     await resolveDoubt(action);
@@ -318,7 +324,7 @@ export const outbox = {
   leave() {
     const action = nextOpen();
     // An inbox sends failed answers itself.
-    const isDue = action && !isOffline() && !isDoubtful(action) && !(ownFrame?.envelope && action.hasFailed);
+    const isDue = action && !isOffline() && !isSessionChanging() && !isDoubtful(action) && !(ownFrame?.envelope && action.hasFailed);
     if (isDue && personStore.get(nameOf(action)) && (!action.user || action.user === account.standing?.user)) {
       noteAttempt(action);
       attempt(action);

@@ -3,6 +3,7 @@
 import { lifetime } from './lifetime.js';
 
 
+
 /**
  * @typedef {object} Variables
  * @property {{ uniqueFeedbackId: string, myMachineUser: string }} ajFeedback

@@ -3,7 +3,7 @@
 // Passwords go from their field to the hub, and are kept nowhere.
 
 import { account } from '../state/account.js';
-import { identity, post, refusalOf, session } from '../state/api.js';
+import { identity, post, refusalOf } from '../state/api.js';
 import { hasUnsent, whileSessionChanges } from '../state/departure.js';
 import { outbox } from '../state/outbox.js';
 import { form, isOnWebsite, page, text } from '../state/page.js';
@@ -119,23 +119,8 @@ async function logOut() {
 }
 
 async function logIn() {
-  const isOthers = isGuestWithMessages() && !inputById('guest-along').checked;
-  const name = isOthers ? '' : account.name;
-  const address = email.value.trim();
-  /** @type {import('../state/api.js').Fields} */
-  const fields = [['email-opt', address], ['pd', password.value]];
-  const { code, error } = await account.confirm([...fields, isOthers ? ['leave_guest', '1'] : ['your-name-opt', name]]);
-  if (!['LOGGED_IN', 'NEW_USER'].includes(code)) {
-    report(error || wrongPassword(password.value));
-    return;
-  }
-  const isNew = code === 'NEW_USER';
-  const handover = { said: text(isNew ? 'new-account' : 'logged-in', address), isInSettings: true, guestName: name, isNewAccount: isNew };
-  if (isOthers) {
-    person.leave(handover, session());
-  } else {
-    person.change(handover);
-  }
+  const error = await account.logIn(email.value.trim(), password.value, isGuestWithMessages() && !inputById('guest-along').checked);
+  report(error || wrongPassword(password.value));
 }
 
 /** Goes on with what the previous run was doing when it ended. */

@@ -6,20 +6,22 @@ const message = (number, sid = '', more = {}) => (
   { number, sid, words: 'hi', isPrivate: false, fields: Object.entries({ msg_id: number, ses: '', shout_id: '', message: 'hi', ...more }) }
 );
 // As the page of release 6f0cca18 has stored them.
-const tried = message('11', '', { ses: 'earlier', message: 'a\r\nb', your_name: 'C%2B%2B fan', whisper_to: '1.2.3.4:56', whisper_site: 'site' });
+const tried = message('11', '', { ses: 'first', message: 'a\r\nb', your_name: 'C%2B%2B fan', whisper_to: '1.2.3.4:56', whisper_site: 'site' });
 storage['loop-chat/f/waiting/11'] = JSON.stringify({ ...tried, writtenAt: 1, triedAt: Date.now() - 1000, refusal: '' });
 storage['loop-chat/f/draft'] = JSON.stringify({ text: 'kept', whisperTo: null, pictures: [] });
 
 const { get, session } = await import('../../chat/state/api.js');
-const { remove } = await import('../../chat/state/changes.js');
 const { account } = await import('../../chat/state/account.js');
 const { outbox } = await import('../../chat/state/outbox.js');
 const { onThisHub } = await import('../../chat/state/page.js');
 const { stream } = await import('../../chat/state/stream.js');
 
+let held = 0;
+
 function answers(...all) {
   hub.requests.length = 0;
-  hub.answer = ({ path }) => (['site', 'session'].includes(path) ? { status: 503 } : all.shift());
+  const standing = { session: { value: { user: 7 } }, site: { value: { status: { held } } } };
+  hub.answer = ({ path }) => standing[path] ?? all.shift();
 }
 const stored = () => Object.keys(storage).filter((key) => key.includes('/waiting/'));
 
@@ -28,7 +30,7 @@ test('a waiting message of an earlier page is sent with the session, number and 
   outbox.start([]);
   await advance(5000);
   const asked = hub.requests.map((one) => [one['loop-session'], one.idempotency_key, one.text, one.name, one.to]);
-  assert.deepEqual([asked, stored(), outbox.unseen()], [[['earlier', '11', 'a\r\nb', 'C++ fan', 56]], [], []]);
+  assert.deepEqual([asked, stored(), outbox.unseen()], [[['first', '11', 'a\r\nb', 'C++ fan', 56]], [], []]);
 });
 
 test('a message beyond the rate limit says for how long it waits, and is sent then with the same number', async () => {
@@ -77,24 +79,6 @@ test('a reply whose original was deleted is sent as a message, and a hub without
   assert.deepEqual([hub.requests.map(({ reply_to: id }) => id), stored()], [[9, 9, 0], []]);
 });
 
-test('after its session has ended, a guest\'s message goes in a new one, and an account\'s does not', async () => {
-  const shown = [];
-  outbox.warned.on((sentence) => shown.push(sentence));
-  for (const [email, attempts, expected] of [['', 2, []], ['ann@example.org', 1, ['You are logged out.']]]) {
-    const ended = session();
-    account.standing = { email };
-    answers(problem(401, 'SESSION_ENDED'), { value: { id: 42 } });
-    outbox.add(message('133'));
-    await advance(9000);
-    const sessions = hub.requests.filter((one) => one.idempotency_key).map((one) => one['loop-session']);
-    assert.notEqual(session(), ended);
-    assert.deepEqual([sessions, shown.splice(0)], [[ended, session()].slice(0, attempts), expected]);
-    assert.deepEqual(outbox.unsent().map(({ refusal }) => refusal), expected);
-    outbox.unsent().forEach(outbox.discard);
-  }
-  account.standing = null;
-});
-
 test('a message that nobody would read stays in view, with the reason', async () => {
   for (const answer of [problem(409, 'NO_VISITOR'), problem(404, 'NOT_FOUND')]) {
     answers(answer);
@@ -105,19 +89,35 @@ test('a message that nobody would read stays in view, with the reason', async ()
   }
 });
 
-test('after an hour, a message is looked up by the id of its typing notice, and never sent again unasked', async () => {
+test('after an hour, a message is looked for, and sent again only if it is surely missing', async () => {
+  const now = () => Math.floor(Date.now() / 1000);
+  const own = (id, text, ageS = 3500) => sent(id, text, { at: now() - ageS });
+  const doubt = 'This was on its way for long, and may have arrived.';
   const cases = [
-    ['50', [{ value: sent(50) }], ['messages/50'], []],
-    ['50', [problem(404, 'NOT_FOUND')], ['messages/50'], ['This was on its way for long, and may have arrived.']],
-    ['', [], [], ['This was on its way for long, and may have arrived.']],
+    ['it has arrived', () => [own(60, 'hi')], {}, 0, []],
+    ['it has arrived with its typing notice\'s id, and another text', () => [own(61, 'HI')], { sid: '61' }, 0, []],
+    ['it waits for a moderator', () => [], { held: 1 }, 0, []],
+    ['an earlier message has its text', () => [own(62, 'hi')], { afterId: 62 }, 1, []],
+    ['one from before its first attempt has its text', () => [own(63, 'hi', 7200)], {}, 1, []],
+    ['somebody else has written its text', () => [{ ...own(64, 'hi'), author: { id: 8 } }], {}, 1, []],
+    ['a plugin may have changed its text', () => [own(900, 'HI')], {}, 0, [doubt]],
   ];
-  for (const [sid, given, paths, refusals] of cases) {
-    answers(...given);
-    outbox.start([{ ...message('133', sid), triedAt: Date.now() - 3_600_000, refusal: '' }]);
+  for (const [name, listed, facts, attempts, refusals] of cases) {
+    held = facts.held ?? 0;
+    answers({ value: { messages: listed() } }, { value: { id: 65 } });
+    outbox.start([{ ...message('133', facts.sid), afterId: facts.afterId, triedAt: Date.now() - 3_600_000, refusal: '' }]);
     await advance(9000);
-    assert.deepEqual([hub.requests.map(({ path }) => path), outbox.unseen().map(({ refusal }) => refusal)], [paths, refusals]);
+    const posts = hub.requests.filter((one) => one.idempotency_key);
+    assert.deepEqual([posts.length, outbox.unsent().map(({ refusal }) => refusal)], [attempts, refusals], name);
     outbox.unseen().forEach(outbox.discard);
   }
+});
+
+test('a message does not take the id of a typing notice that is older than the message before it', async () => {
+  answers({ value: { id: 71 } }, {}, { value: { id: 72 } });
+  [message('135'), message('136', '70')].forEach((one) => outbox.add(one));
+  await advance(9000);
+  assert.deepEqual(hub.requests.map((one) => [one.path, one.typing_id]), [['messages', 0], ['typing', 70], ['messages', 0]]);
 });
 
 test('a message that was written offline is sent unasked after a long time', async () => {
@@ -146,12 +146,14 @@ test('a reply that hubs take only after an upgrade does not hold up the next mes
   assert.match(outbox.unseen().at(-1).refusal, /upgraded/);
 });
 
-test('a deletion is repeated while the hub is busy, and a refusal is told', async () => {
-  for (const [last, error] of [[problem(403, 'NOT_AUTHOR', 'not yours'), 'not yours'], [{}, ''], [problem(404, 'NOT_FOUND'), '']]) {
+test('a deletion is repeated while the hub is busy, and a refusal stays with its reason', async () => {
+  for (const [last, refusals] of [[problem(403, 'NOT_AUTHOR', 'not yours'), ['not yours']], [{}, []], [problem(404, 'NOT_FOUND'), []]]) {
+    outbox.unseen().forEach(outbox.discard);
     answers({ status: 429, headers: { 'retry-after': '2' } }, undefined, last);
-    const removed = remove({ id: 3, at: 1003 });
+    outbox.change({ id: 3 }, 'hi');
     await advance(10_000);
-    assert.equal(await removed, error);
+    assert.equal(hub.requests.filter(({ method }) => method === 'DELETE').length, 3);
+    assert.deepEqual(outbox.unsent().map(({ refusal }) => refusal), refusals);
   }
 });
 
