@@ -11,7 +11,15 @@
 
 #![doc(hidden)]
 
-use std::{collections::BTreeMap, fmt::Write};
+mod names;
+mod tokens;
+
+use std::{
+    collections::{BTreeMap, HashSet},
+    fmt::Write,
+};
+
+use crate::tokens::{Tokenizer, is_word};
 
 /// The `entries` and all that they import, each module behind its imports.
 pub fn link(modules: &[(&str, &str)], entries: &[&str]) -> String {
@@ -28,6 +36,27 @@ pub fn link(modules: &[(&str, &str)], entries: &[&str]) -> String {
 pub fn link_restartable(modules: &[(&str, &str)], entries: &[&str]) -> String {
     let script = link(modules, entries).replace("import.meta", "$meta");
     format!("(function $run($kept){{let $meta={{kept:$kept,restart:$run}};\n{script}}})();\n")
+}
+
+/// Links a script that every visitor of a website loads, and makes it about a tenth smaller than `link` does.
+///
+/// All its modules share one scope, so their top-level names must differ. Its variables get short names, as `names.rs` explains.
+pub fn link_small(modules: &[(&str, &str)], entry: &str) -> String {
+    let mut linker = Linker { modules, ..Linker::default() };
+    linker.add(entry);
+    let mut declared = HashSet::new();
+    let mut script = String::new();
+    for path in &linker.linked {
+        for line in linker.source(path).lines().filter(|line| !line.starts_with("import {")) {
+            let line = line.strip_prefix("export ").unwrap_or(line);
+            assert!(
+                declared_name(line).is_none_or(|name| declared.insert(name)),
+                "{path} repeats a name: {line}"
+            );
+            script.extend([line, "\n"]);
+        }
+    }
+    names::shorten(&compact(&strip(&script)))
 }
 
 /// Drops a style sheet's comments, and the white space around its punctuation. No string in it may contain such punctuation.
@@ -61,13 +90,10 @@ fn without_casts(line: &str) -> impl Iterator<Item = &str> {
 
 /// Drops the remaining comments, all white space that does not keep two tokens apart, and the separator before a closing bracket.
 /// It writes `let` for `const`, which is shorter. Statements must end with semicolons.
-/// A slash divides behind a name or a closing bracket, and begins a regular expression anywhere else.
 fn compact(mut script: &str) -> String {
-    let is_word = |c: char| c.is_alphanumeric() || matches!(c, '_' | '$');
     let mut compacted = String::new();
-    // For each open brace, whether it began a placeholder of a template.
-    let mut braces = Vec::new();
-    while let Some(first) = script.chars().next() {
+    let mut tokenizer = Tokenizer::default();
+    loop {
         if let Some(rest) = after_blank(script) {
             let joins = |class: fn(char) -> bool| compacted.ends_with(class) && rest.starts_with(class);
             if joins(is_word) || joins(|c| matches!(c, '+' | '-')) {
@@ -76,59 +102,21 @@ fn compact(mut script: &str) -> String {
             script = rest;
             continue;
         }
-        if let Some(rest) = script.strip_prefix("const")
-            && rest.starts_with(' ')
-            && !compacted.ends_with(|c| is_word(c) || c == '.')
-        {
-            compacted += "let";
-            script = rest;
-            continue;
-        }
-        if matches!((compacted.chars().next_back(), first), (Some(','), '}' | ')' | ']') | (Some(';'), '}')) {
+        let Some(token) = tokenizer.first(&compacted, script) else { return compacted };
+        script = &script[token.len()..];
+        let meeting = (compacted.chars().next_back(), token.chars().next());
+        if matches!(meeting, (Some(','), Some('}' | ')' | ']')) | (Some(';'), Some('}'))) {
             compacted.pop();
         }
-        let rest = &script[first.len_utf8()..];
-        let ends_placeholder = first == '}' && braces.pop().expect("a brace is open");
-        let follows_operand =
-            compacted.ends_with(|c| is_word(c) || matches!(c, ')' | ']')) && !compacted.ends_with("return");
-        let kept = match first {
-            '/' if !follows_operand => literal_len(rest, &["/"]),
-            '\'' | '"' => literal_len(rest, &[&script[..1]]),
-            _ if first == '`' || ends_placeholder => literal_len(rest, &["`", "${"]),
-            _ => 0,
-        };
-        let (token, after) = script.split_at(first.len_utf8() + kept);
-        if token.ends_with('{') {
-            braces.push(kept > 0);
-        }
-        compacted += token;
-        script = after;
+        let is_const = token == "const" && script.starts_with(' ') && !compacted.ends_with('.');
+        compacted += if is_const { "let" } else { token };
     }
-    compacted
 }
 
 /// What follows the space, line break or comment that `script` begins with, if it does.
 fn after_blank(script: &str) -> Option<&str> {
     let behind = |begin, end| Some(script.strip_prefix(begin)?.split_once(end).expect("a comment ends").1);
     script.strip_prefix([' ', '\n']).or_else(|| behind("/*", "*/")).or_else(|| behind("//", "\n"))
-}
-
-/// The length of the rest of a string, template or regular expression, with the first of `ends` that is not escaped.
-fn literal_len(rest: &str, ends: &[&str]) -> usize {
-    let (mut chars, mut is_in_class) = (rest.char_indices(), false);
-    while let Some((at, c)) = chars.next() {
-        match c {
-            '\\' => drop(chars.next()),
-            '[' | ']' if ends == ["/"] => is_in_class = c == '[',
-            _ if is_in_class => {}
-            _ => {
-                if let Some(end) = ends.iter().find(|end| rest[at..].starts_with(**end)) {
-                    return at + end.len();
-                }
-            }
-        }
-    }
-    panic!("a literal does not end: {rest:.60}")
 }
 
 #[derive(Default)]
@@ -142,7 +130,12 @@ struct Linker<'a> {
     script: String,
 }
 
-impl Linker<'_> {
+impl<'a> Linker<'a> {
+    fn source(&self, path: &str) -> &'a str {
+        let found = self.modules.iter().find(|(name, _)| *name == path);
+        found.unwrap_or_else(|| panic!("{:?} imports {path}, which does not exist", self.importers.last())).1
+    }
+
     /// Returns the module's number.
     fn add(&mut self, path: &str) -> usize {
         if let Some(number) = self.linked.iter().position(|linked| linked == path) {
@@ -153,9 +146,7 @@ impl Linker<'_> {
             "{path} imports itself: {:?}",
             self.importers
         );
-        let found = self.modules.iter().find(|(name, _)| *name == path);
-        let (_, source) = found
-            .unwrap_or_else(|| panic!("{:?} imports {path}, which does not exist", self.importers.last()));
+        let source = self.source(path);
         self.importers.push(path.to_owned());
         let (mut body, mut exports) = (String::new(), Vec::new());
         // Writing to a string cannot fail.
@@ -255,6 +246,22 @@ mod tests {
         ];
         let end = "return{b,c}})(),{c}=$1;\nlet $2=(()=>{let{b}=$1;return{}})();\n";
         assert!(link(&modules, &["main.js"]).ends_with(end));
+    }
+
+    #[test]
+    fn a_small_script_has_one_scope_and_short_names() {
+        let modules = [
+            ("main.js", "import { greet } from './greet.js';\nconst person = 'Ann';\ngreet(person);"),
+            ("greet.js", "export function greet() {}"),
+        ];
+        assert_eq!(link_small(&modules, "main.js"), "function a(){}let b='Ann';a(b);");
+    }
+
+    #[test]
+    #[should_panic(expected = "repeats a name")]
+    fn a_small_script_refuses_two_functions_of_one_name() {
+        let modules = [("a.js", "import { b } from './b.js';\nfunction c() {}"), ("b.js", "function c() {}")];
+        link_small(&modules, "a.js");
     }
 
     #[test]
