@@ -1,4 +1,4 @@
-//! Lists the modules of the chat page, of the owners' page, of the dashboard and of sharing, for `src/assets.rs`.
+//! Lists the modules of the chat page, of the owners' page, of the dashboard, of the widget and of sharing, for `src/assets.rs`.
 
 use std::{env, fmt::Write, fs, path::Path};
 
@@ -8,6 +8,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     println!("cargo::rerun-if-changed=../web/sites");
     println!("cargo::rerun-if-changed=../web/assist");
     println!("cargo::rerun-if-changed=../web/dashboard");
+    println!("cargo::rerun-if-changed=../web/widget");
     let mut paths = Vec::new();
     for folder in [
         "chat",
@@ -19,6 +20,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         "assist",
         "dashboard",
         "dashboard/views",
+        "widget",
     ] {
         for entry in fs::read_dir(format!("../web/{folder}"))? {
             paths.push(format!("{folder}/{}", entry?.file_name().to_string_lossy()));

@@ -19,12 +19,15 @@ use crate::{
     files::{self, File},
 };
 
-/// The modules of the chat page, of the owners' page, of the dashboard and of sharing, by their paths in `hub/web`; `build.rs` lists them.
+/// The modules of the chat page, of the owners' page, of the dashboard, of the widget and of sharing, by their paths in `hub/web`.
+/// `build.rs` lists them.
 pub const MODULES: &[(&str, &str)] = &include!(concat!(env!("OUT_DIR"), "/modules.rs"));
 const CHAT_SCRIPT: &str = "/front/chat.js";
 /// Every hub serves it, because the pages that have it show no pictures without it.
 const SHARING_SCRIPT: &str = "/assist/embed.js";
 const CHAT_STYLE: &str = "/front/chat.css";
+/// A script that runs on other websites has this in place of its texts.
+const TEXTS_PLACEHOLDER: &str = "{en:['TEXTS']}";
 const WORDS_STYLE: &str = include_str!("../../web/chat/style/words.css");
 const STYLES: [&str; 5] = [
     include_str!("../../web/chat/style/page.css"),
@@ -200,34 +203,27 @@ fn gzip(body: &[u8], level: Compression) -> Bytes {
     encoder.write_all(body).and_then(|()| encoder.finish()).expect("it writes to memory").into()
 }
 
-/// The widget, with its label in every language.
+/// Returns a JSON object that has these texts, in this order, under the code of each language.
+fn texts_by_language(names: &[&'static str]) -> String {
+    let of = |words: &Words| names.iter().map(|&name| words.say(name)).collect::<serde_json::Value>();
+    let texts = Words::all().iter().map(|words| (words.code().to_owned(), of(words)));
+    serde_json::Value::Object(texts.collect()).to_string()
+}
+
+/// The widget, with its texts in every language.
 fn widget() -> String {
-    let of = |words: &Words| format!("{}:{:?}", words.code(), words.say("chat"));
-    let texts = Words::all().iter().map(of).collect::<Vec<_>>().join(",");
-    let modules = [
-        ("main.js", include_str!("../../web/widget/main.js")),
-        ("chat.js", include_str!("../../web/widget/chat.js")),
-        ("badge.js", include_str!("../../web/widget/badge.js")),
-        ("look.js", include_str!("../../web/widget/look.js")),
-        ("teaser.js", include_str!("../../web/widget/teaser.js")),
-        ("forum.js", include_str!("../../web/widget/forum.js")),
-        ("query.js", include_str!("../../web/widget/query.js")),
-        ("sha256.js", include_str!("../../web/widget/sha256.js")),
-        ("renewal.js", include_str!("../../web/widget/renewal.js")),
-        ("view.js", include_str!("../../web/widget/view.js")),
-    ];
-    let script = linker::link(&modules, &["main.js"]).replacen("{en:'TEXTS'}", &format!("{{{texts}}}"), 1);
+    let texts = texts_by_language(&["chat", "chat-unreachable", "admin-try-again"]);
+    let script = linker::link_small(MODULES, "widget/main.js").replacen(TEXTS_PLACEHOLDER, &texts, 1);
     // Only its style sheet has line breaks within a statement.
     format!("(()=>{{'use strict';{}}})();\n", script.replace('\n', ""))
 }
 
 /// Sharing for other sites' pages in one classic script, with its notice in every language.
 fn sharing_script() -> String {
-    let names = ["direction", "sharing-notice", "sharing-yes", "sharing-no", "sharing-choice"];
-    let of = |words: &Words| (words.code().to_owned(), names.map(|name| words.say(name)).to_vec().into());
-    let texts: serde_json::Map<_, _> = Words::all().iter().map(of).collect();
+    let texts =
+        texts_by_language(&["direction", "sharing-notice", "sharing-yes", "sharing-no", "sharing-choice"]);
     let script = linker::link(MODULES, &["assist/embed.js"])
-        .replacen("{en:['TEXTS']}", &serde_json::Value::from(texts).to_string(), 1)
+        .replacen(TEXTS_PLACEHOLDER, &texts, 1)
         .replace("import.meta.url", "''");
     format!("(()=>{{'use strict';{script}}})();\n")
 }

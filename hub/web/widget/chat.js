@@ -1,14 +1,16 @@
 // One chat on a page: its frame, which exists only while it is open or has something to send, and its API.
 
-import { forget, poll, stored } from './badge.js';
+import { catchBack, releaseBack } from './back.js';
+import { poll } from './badge.js';
 import { fetchAppearance, siteOf } from './look.js';
+import { createPerson, departures, forget, isSameServer, NOTHING_UNREAD, stored } from './person.js';
 import { splitQuery } from './query.js';
-import { renewHidden } from './renewal.js';
-import { createTeaser } from './teaser.js';
-import { createView, h, MARK } from './view.js';
+import { coversPage, createView, h, MARK } from './view.js';
 
 /** A frame that has not started by then is tried on another hub. */
 const READY_WITHIN_MS = 6000;
+/** A frame that has loaded, and says nothing for so long, shows the error page of the browser or of a proxy. */
+const ANSWERS_WITHIN_MS = 1000;
 /** The button waits so long for its site's appearance. */
 const STYLED_WITHIN_MS = 3000;
 /** A closed chat renews its session of single sign-on at most this often. */
@@ -28,73 +30,110 @@ export function createChat(options, forum, target, hubs, changed, isOpen, subjec
   const { host, shadow, opener, panel } = view;
   /** @type {HTMLIFrameElement | null} */
   let frame = null;
-  /** @type {(next?: import('./badge.js').Marker) => typeof next} */
-  const markerOf = (next) => stored(`${subject && `@${subject}`}/${forum}`, next);
-  let marker = markerOf();
+  let person = createPerson(subject, forum, options.forum);
   /** The chat shows by itself. Nothing is stored then, until the visitor does more than read. */
   let isUnasked = true;
-  let isDestroyed = false;
+  const alive = new AbortController();
   let home = '';
   /** What a link has said, for the frame that it opens. */
   let link = new URLSearchParams();
-  /** @type {import('./embed.js').Unread} */
-  let unread = { count: 0, isForYou: false };
-  /** These are the frame's words for something unsent. They are empty if all is sent. */
-  let unsent = marker?.unsent;
-  let polling = new AbortController();
-  /** Negative once the frame has answered. */
+  /** This timer loads the frame again. */
   let timer = 0;
-  /** The frame has last spoken from this origin. It changes when the chat moves to another hub. */
+  /** The frame has last spoken from this origin. It is empty until the frame speaks, and changes when the chat moves to another hub. */
   let frameOrigin = '';
   /** A frame was last given this token, at this time. */
   let shown = { token: '', at: 0 };
 
-  /** What leads back to a desk's conversation when the frame has lost its storage. @type {(next?: { way: string }) => string} */
-  const wayBack = (next) => stored(`~${forum.slice(0, 16)}`, next)?.way ?? '';
+  const allHubs = () => [...new Set([...hubs, ...person.marker()?.hubs ?? []])];
+
+  function replacePerson() {
+    const former = person;
+    former.whileClosed.abort();
+    person = createPerson(subject, forum, options.forum);
+    show(NOTHING_UNREAD, 0, former.unread);
+  }
 
   /**
-   * Whether the chat was open on the page before, in this tab, for this person or for the guest that they were.
-   * @param {boolean} [stays] Stores this.
+   * @param {string} left This is the subject of somebody who has left.
+   * @param {string[]} theirHubs
    */
-  function wasOpen(stays) {
-    const key = `loop-widget/${options.forum}`;
-    try {
-      if (stays) {
-        sessionStorage[key] = subject;
-      } else if (stays === false) {
-        sessionStorage.removeItem(key);
-      }
-      return ['', subject].includes(sessionStorage[key]);
-    } catch {
-      return false;
+  function hearDeparture(left, theirHubs) {
+    if (left === subject && isSameServer(allHubs(), theirHubs)) {
+      replacePerson();
+      // The frame may have its next person already, so it is asked to tell its state again.
+      frame?.contentWindow?.postMessage('loaded', '*');
     }
   }
 
-  /** @param {string} person They have logged out of the site. */
-  const forgetPerson = (person) => forget(`@${person}/${forum.slice(0, 16)}`);
-  const teaser = createTeaser(opener, view.label, {
-    open: () => api.open(),
-    forget: forgetPerson,
-    dismiss: (dismissed) => markerOf(marker &&= { ...marker, dismissed }),
-  });
+  /**
+   * Loads the chat page into a small hidden frame beside the button, until the chat opens or its person leaves.
+   * @param {string} widget This says what the page does.
+   * @param {(data: any, side: HTMLElement) => void} hearSide
+   */
+  function addSideFrame(widget, hearSide) {
+    const { signal } = person.whileClosed;
+    const side = /** @type {HTMLIFrameElement} */ (h('iframe', { class: 'teaser', title: view.label, src: addressOf(0, widget), hidden: '' }));
+    signal.addEventListener('abort', () => side.remove());
+    listenTo(() => side, ({ data }) => hearSide(data, side), signal);
+    opener.after(side);
+    return side;
+  }
 
   /**
-   * @param {typeof unread} next
-   * @param {number} [newest] This is the id of the newest unread message, if a poll has counted.
+   * Passes on the messages of a frame. Each kind of frame can say that its person has left.
+   * @param {() => HTMLIFrameElement | null} sender
+   * @param {(event: MessageEvent) => void} listener
+   * @param {AbortSignal} signal
    */
-  function show(next, newest = 0) {
-    const isAnswer = next.count && (marker?.isAtDesk || (next.isForYou && siteOf(options)));
-    if (isAnswer && !target && newest > (marker?.dismissed ?? 0)) {
-      teaser.show(newest, () => addressOf(0, 'teaser'));
-    } else {
-      teaser.remove();
-    }
+  function listenTo(sender, listener, signal) {
+    addEventListener('message', (event) => {
+      if (event.data && event.source && event.source === sender()?.contentWindow) {
+        listener(event);
+        if (event.data.left !== undefined) {
+          forget(event.data.left, allHubs());
+        }
+      }
+    }, { signal });
+  }
 
-    const isNew = next.count !== unread.count || next.isForYou !== unread.isForYou;
-    view.showUnread(unread = next, marker?.words, unsent);
-    if (isNew) {
+  /**
+   * Shows the beginning of an answer. That is private, so a frame of the hub shows it, and the page never gets the text.
+   * @param {number} newest This is the id of the newest unread message, or 0 for no teaser.
+   */
+  function tease(newest) {
+    if (newest === person.teaser?.newest) {
+      return;
+    }
+    person.teaser?.frame.remove();
+    person.teaser = newest ? {
+      newest,
+      frame: addSideFrame('teaser', (data, side) => {
+        if (data.teaser) {
+          side.hidden = false;
+        } else if (data.open) {
+          api.open();
+        } else if (data.close) {
+          person.amend({ dismissed: newest });
+          side.remove();
+          opener.focus();
+        }
+      }),
+    } : undefined;
+  }
+
+  /**
+   * @param {import('./embed.js').Unread} next
+   * @param {number} [newest] This is the id of the newest unread message, if a poll has counted.
+   * @param {import('./embed.js').Unread} [before] The page was last told this.
+   */
+  function show(next, newest = 0, before = person.unread) {
+    const marker = person.marker();
+    const isAnswer = next.count && (marker?.isAtDesk || (next.isForYou && siteOf(options)));
+    tease(isAnswer && !target && newest > (marker?.dismissed ?? 0) ? newest : 0);
+    view.showUnread(person.unread = next, marker?.words, person.unsent);
+    if (next.count !== before.count || next.isForYou !== before.isForYou) {
       changed();
-      api.dispatchEvent(new CustomEvent('unread', { detail: unread }));
+      api.dispatchEvent(new CustomEvent('unread', { detail: next }));
     }
   }
 
@@ -105,7 +144,7 @@ export function createChat(options, forum, target, hubs, changed, isOpen, subjec
   function addressOf(attempt, widget) {
     // Each hub's address has its own session and drafts, so of several lines the same one is used each time, whichever runs first.
     home = [...document.querySelectorAll('script')].some(({ src }) => src === `${stored('')}/embed.js`) ? String(stored('')) : hubs[0];
-    const all = [...new Set([home, ...hubs, ...marker?.hubs ?? []])];
+    const all = [...new Set([home, ...allHubs()])];
     const server = all[attempt % all.length];
     // What stands behind the `?` of somebody's page may be nobody else's business, unless it is an id, or its canonical link has it.
     const { ids } = splitQuery(location.search);
@@ -113,75 +152,91 @@ export function createChat(options, forum, target, hubs, changed, isOpen, subjec
     const canonical = declared ?? (ids && `${location.origin}${location.pathname}?${ids}`);
     const query = new URLSearchParams({
       uniqueFeedbackId: forum, server, clientremoteurl: location.origin + location.pathname, widget,
-      read: (markerOf() ?? marker)?.read ?? '', no_cookie: '1', mid: link.get('mid') ?? '', ...(isUnasked && { unasked: '1' }), ...view.parameters(),
+      read: person.marker()?.read ?? '', no_cookie: '1', mid: link.get('mid') ?? '', ...(isUnasked && { unasked: '1' }), ...view.parameters(),
       since: `${Math.floor(performance.timeOrigin)}`, ...(canonical.startsWith(`${location.origin}/`) && { canonical }),
     });
     const ofLink = ['resume', 'login'].map((name) => link.has(name) && `${name}=${encodeURIComponent(`${link.get(name)}`)}`);
-    const secrets = [options.token && `token=${options.token}`, ...ofLink, wayBack()].filter(Boolean).join('&');
+    const secrets = [options.token && `token=${options.token}`, ...ofLink, person.wayBack()].filter(Boolean).join('&');
     shown = { token: options.token ?? '', at: Date.now() };
     return `${server}/search-secure.php?${query}${secrets && `#${secrets}`}`;
   }
 
   /**
+   * Loads the chat's frame. It stays out of sight until it speaks, because a page cannot tell the chat from an error page before that.
    * @param {number} attempt
    * @param {boolean} [takesFocus]
    */
   function load(attempt, takesFocus = panel.contains(shadow.activeElement)) {
     const src = addressOf(attempt, target ? 'inline' : 'popup');
-    const next = /** @type {HTMLIFrameElement} */ (h('iframe', { title: view.label, loading: target ? 'lazy' : 'eager', src, allow: 'fullscreen' }));
+    const isLazy = target && !attempt;
+    const next = /** @type {HTMLIFrameElement} */ (h('iframe', { title: view.label, loading: isLazy ? 'lazy' : 'eager', src, allow: 'fullscreen' }));
     const staysClosed = attempt > 0 && panel.hidden;
     unload();
-    const retry = () => { timer = window.setTimeout(load, READY_WITHIN_MS * (attempt + 1), attempt + 1); };
-    // A lazy frame may wait for long before it loads.
-    let isWatched = !target;
+    const isSilent = () => frame === next && !frameOrigin;
+    const loadLater = () => {
+      clearTimeout(timer);
+      timer = window.setTimeout(load, READY_WITHIN_MS * (attempt + 1), attempt + 1);
+    };
+    let hasLoaded = false;
     next.onload = () => {
-      // By now the visitor may be in the chat's field, or in one of the page.
-      if (shadow.activeElement === panel) {
-        next.focus();
+      // The frame has gone to another page, which has to speak for itself.
+      if (hasLoaded) {
+        frameOrigin = '';
+        panel.className = 'loading';
       }
-      if (!isWatched && timer >= 0) {
-        retry();
+      hasLoaded = true;
+      if (isSilent()) {
+        loadLater();
+        setTimeout(() => isSilent() && (panel.className = 'unreachable'), ANSWERS_WITHIN_MS);
       }
-      isWatched = true;
-      // Until the page says that it has a button of its own: it may show an error, or be of an earlier release.
+      // The button stays until the page says that it has one of its own.
       opener.hidden = Boolean(target);
       next.contentWindow?.postMessage('loaded', '*');
     };
+    view.retry.onclick = () => {
+      load(attempt + 1, true);
+      panel.className = 'loading';
+      panel.focus();
+    };
     panel.prepend(frame = next);
+    panel.className = attempt ? 'unreachable' : 'loading';
     panel.hidden = staysClosed;
     // While the button has the focus, a space typed too early would close the chat.
-    if (takesFocus) {
+    if (takesFocus && shadow.activeElement !== view.retry) {
       panel.focus();
     }
-    if (isWatched) {
-      retry();
+    if (isLazy) {
+      // A lazy frame loads when it comes into view, and some browsers report no failure of that.
+      new IntersectionObserver(([{ isIntersecting }]) => isIntersecting && isSilent() && loadLater()).observe(next);
+    } else {
+      loadLater();
     }
   }
 
   function unload() {
     clearTimeout(timer);
-    timer = 0;
     frameOrigin = '';
-    polling.abort();
-    teaser.remove();
+    person.whileClosed.abort();
+    tease(0);
     frame?.remove();
     frame = null;
     hide();
   }
 
   function hide() {
-    [panel.hidden, opener.hidden] = [true, Boolean(target)];
+    panel.hidden = true;
+    opener.hidden = Boolean(target);
   }
 
   function rest() {
-    if (unsent) {
+    if (person.unsent) {
       load(0);
       hide();
       return;
     }
     unload();
-    polling = new AbortController();
-    poll(forum, markerOf, marker, show, polling.signal);
+    person.whileClosed = new AbortController();
+    poll(forum, person, show);
     passToken();
   }
 
@@ -191,18 +246,23 @@ export function createChat(options, forum, target, hubs, changed, isOpen, subjec
   /** Renews the session of single sign-on if the line has a token that no frame has had yet. */
   function passToken() {
     const { token } = options;
-    if (!token || token === shown.token || isDestroyed) {
+    if (!token || token === shown.token || alive.signal.aborted) {
       return;
     }
+    const marker = person.marker();
     if (frame) {
       shown = { token, at: Date.now() };
       tellToken(token);
     } else if (marker && Date.now() - (marker.renewedAt ?? 0) > RENEWED_AFTER_MS) {
-      const renewed = (/** @type {string} */ reader) => {
-        markerOf(marker &&= { ...(markerOf() ?? marker), reader, renewedAt: Date.now() });
-        rest();
-      };
-      renewHidden(opener, addressOf(0, 'renewal'), renewed, polling.signal);
+      // The badge would stop counting when the session ends, so a frame signs on, and tells the key of the renewed session.
+      addSideFrame('renewal', ({ reader }, side) => {
+        if (reader) {
+          person.amend({ reader, renewedAt: Date.now() });
+          rest();
+        } else if (reader === '') {
+          side.remove();
+        }
+      });
     }
   }
 
@@ -214,21 +274,30 @@ export function createChat(options, forum, target, hubs, changed, isOpen, subjec
     }
   }
 
+  /** Closes a pop-up at the visitor's wish. Returns whether it was open. */
   function dismiss() {
-    if (!target) {
+    const wasOpen = !target && api.isOpen;
+    if (wasOpen) {
       api.close();
       opener.focus();
+      releaseBack();
     }
+    return wasOpen;
   }
 
   /** @param {MessageEvent} event */
-  function hear({ source, origin, data }) {
-    if (!frame || source !== frame.contentWindow || !data) {
-      return;
-    }
+  function hear({ origin, data }) {
     clearTimeout(timer);
-    timer = -1;
     frameOrigin = origin;
+    // By now the visitor may be in the chat's field, or in one of the page.
+    const takesFocus = [panel, view.retry].some((element) => element === shadow.activeElement);
+    if (panel.className) {
+      panel.className = '';
+      if (takesFocus) {
+        frame?.focus();
+      }
+    }
+
     if (data.ready) {
       // The token may have changed while the frame was loading, and a frame that has moved to another hub has none.
       tellToken(options.token);
@@ -238,29 +307,27 @@ export function createChat(options, forum, target, hubs, changed, isOpen, subjec
     } else if (data.close) {
       dismiss();
     } else if (data.stays !== undefined) {
-      wasOpen(data.stays && api.isOpen && !target && !isUnasked);
-      if (data.way !== undefined && data.way !== wayBack()) {
-        wayBack({ way: data.way });
+      person.setStaysOpen(data.stays && api.isOpen && !target && !isUnasked);
+      if (data.way !== undefined && data.way !== person.wayBack()) {
+        person.wayBack({ way: data.way, hubs: allHubs() });
       }
     } else if (data.unsent !== undefined) {
-      ({ unsent } = data);
-      if (markerOf()) {
-        markerOf(marker &&= { ...marker, unsent });
-      }
-      show(unread);
-      if (panel.hidden && !unsent) {
+      person.unsent = data.unsent;
+      person.amend({ unsent: data.unsent });
+      show(person.unread);
+      if (panel.hidden && !data.unsent) {
         rest();
       }
-    } else if (data.left) {
-      forgetPerson(data.left);
     } else if (data.message) {
       api.dispatchEvent(new CustomEvent('message', { detail: data.message }));
     } else if (data.unread) {
       // The visitor may close the chat before the frame has its key.
-      const reader = data.reader || marker?.reader;
-      marker = reader && data.marker ? { ...data.marker, reader, unsent, renewedAt: shown.at, hubs: [...new Set([...hubs, ...data.hubs])] } : marker;
-      if (data.isStored !== false) {
-        markerOf(marker);
+      const reader = data.reader || person.marker()?.reader;
+      if (reader && data.marker) {
+        const marker = { ...data.marker, reader, unsent: person.unsent, renewedAt: shown.at, hubs: [...new Set([...hubs, ...data.hubs])] };
+        person.setMarker(marker, data.isStored);
+      }
+      if (data.isStored) {
         stored('', home);
       }
       show(data.unread);
@@ -270,41 +337,43 @@ export function createChat(options, forum, target, hubs, changed, isOpen, subjec
   const api = /** @type {import('./embed.js').LoopChat} */ (Object.defineProperties(new EventTarget(), Object.getOwnPropertyDescriptors({
     get forum() { return forum; },
     get isOpen() { return !panel.hidden; },
-    get unread() { return unread; },
+    get unread() { return person.unread; },
     open() {
       if (panel.hidden && host.isConnected) {
         document.querySelectorAll(`[${MARK}=${host.getAttribute(MARK)}]`).forEach((other) => other.dispatchEvent(new Event(MARK)));
         isUnasked = false;
         view.restyle();
         if (frame) {
-          [panel.hidden, opener.hidden] = [false, true];
-          frame.focus();
+          panel.hidden = false;
+          opener.hidden = Boolean(frameOrigin);
+          (frameOrigin ? frame : panel).focus();
         } else {
           load(0, true);
         }
         stored('', home);
+        if (!target) {
+          catchBack(dismiss);
+        }
       }
     },
     close() {
       if (frame) {
-        wasOpen(false);
-        (unsent ? hide : rest)();
+        person.setStaysOpen(false);
+        (person.unsent ? hide : rest)();
       }
     },
     /** @param {string} name */
     setForum(name) {
       if (name && name !== forum) {
         host.dataset.forum = forum = name;
-        marker = markerOf();
-        unsent = marker?.unsent;
-        show({ count: 0, isForYou: false });
+        replacePerson();
         (api.isOpen ? load : rest)(0);
       }
     },
     destroy() {
-      isDestroyed = true;
+      alive.abort();
       unload();
-      removeEventListener('message', hear);
+      departures.delete(hearDeparture);
       host.remove();
       changed();
     },
@@ -320,18 +389,23 @@ export function createChat(options, forum, target, hubs, changed, isOpen, subjec
   // Another chat opens in this corner.
   host.addEventListener(MARK, () => target || api.close());
   // The panel has the focus while the chat loads. A space would scroll the page.
-  panel.onkeydown = ({ key }) => (key === 'Escape' ? dismiss() : key !== ' ');
-  opener.onclick = () => (api.isOpen ? api.close() : api.open());
-  addEventListener('message', hear);
-  show(unread);
+  panel.onkeydown = ({ key }) => (key === 'Escape' ? void dismiss() : key !== ' ' || shadow.activeElement !== panel);
+  opener.onclick = () => dismiss() || api.open();
+  listenTo(() => frame, hear, alive.signal);
+  departures.add(hearDeparture);
+  show(NOTHING_UNREAD);
   // On a phone, an open chat would cover the page that the visitor has asked for.
-  isUnasked = !(wasOpen() && matchMedia('(min-width:513px) and (min-height:481px)').matches);
+  isUnasked = !person.wasOpen() || coversPage();
   // A column of text, and the chat beside it.
   if (target || isOpen || !isUnasked || ('open' in options && matchMedia('(min-width:1184px)').matches)) {
     load(0);
   } else {
     rest();
   }
+  if (isOpen && !target) {
+    catchBack(dismiss);
+  }
+
   /** @param {URLSearchParams} to A link's parameters. A desk's have only the site's id as the forum. */
   function follow(to) {
     link = to;
@@ -341,5 +415,5 @@ export function createChat(options, forum, target, hubs, changed, isOpen, subjec
     target?.scrollIntoView();
   }
 
-  return { api, host, options, follow, followPage, passToken, isDestroyed: () => isDestroyed };
+  return { api, host, options, follow, followPage, passToken, isDestroyed: () => alive.signal.aborted };
 }

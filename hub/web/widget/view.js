@@ -3,9 +3,13 @@
 
 import { backdropOf, lookOf } from './look.js';
 
-/** @type {Record<string, string>} The hub puts in its languages, with their words for a chat. */
-const LANGUAGES = { en: 'TEXTS' };
+/** @type {Record<string, string[]>} The hub puts in its languages, each with the texts that `createView` names. */
+const LANGUAGES = { en: ['TEXTS'] };
 export const MARK = 'data-loop-chat';
+
+/** In such a window, an open pop-up fills the screen. */
+const SMALL = '(max-width:512px),(max-height:480px)';
+export const coversPage = () => matchMedia(SMALL).matches;
 
 const DARK = '--accent:#74b0ff;--on:#08111f;--back:#0f141b;--line:#353c46;color-scheme:dark';
 /** An inline chat has its element's height. Where that has none, it has the height of `::before`. */
@@ -23,7 +27,8 @@ const STYLE = `
   .all.coloured{--accent:var(--own);--on:color(from var(--own) xyz calc((.18 - y)*999) calc((.18 - y)*999) calc((.18 - y)*999))}
   :focus-visible{outline:3px solid var(--accent);outline-offset:2px}
   .waiting{visibility:hidden}
-  .opener{place-self:end;display:flex;align-items:center;height:56px;padding:14px;border:0;border-radius:28px;cursor:pointer;
+  .opener{place-self:end}
+  button{display:flex;align-items:center;height:56px;padding:14px;border:0;border-radius:28px;cursor:pointer;
   font:600 16px/24px system-ui,sans-serif;color:var(--on);background:var(--accent);box-shadow:0 4px 16px #0005}
   .text{max-width:calc(100vw - 120px);padding:0 8px;overflow:hidden;white-space:nowrap;text-overflow:ellipsis}
   .text:empty,:host([data-crowded]) .text{display:none}
@@ -38,7 +43,11 @@ const STYLE = `
   section{width:min(400px,100vw - 16px - var(--x));height:min(680px,100vh - 32px);overflow:hidden;
   border:1px solid var(--line);border-radius:16px;background:var(--back);box-shadow:0 8px 40px #0004}
   iframe{display:block;width:100%;height:100%;border:0}
-  @media(max-width:512px),(max-height:480px){.all section{position:fixed;inset:0;width:auto;height:auto;border:0;border-radius:0}}
+  .loading iframe{opacity:0}
+  .unreachable iframe{visibility:hidden}
+  :not(.unreachable)>[role=alert]{display:none}
+  [role=alert]{position:absolute;inset:0;display:grid;place-content:center;place-items:center;padding:16px;font:16px/24px system-ui,sans-serif;color:CanvasText}
+  @media${SMALL}{.all section{position:fixed;inset:0;width:auto;height:auto;border:0;border-radius:0}}
   :host([${MARK}=inline]){display:block!important;position:relative!important;flex:auto;width:100%;height:100%!important;min-height:inherit;overflow:hidden}
   :host([${MARK}=inline])::before{content:"";display:block;height:480px}
   .inline{position:absolute;inset:0;z-index:auto;grid-template:100%/100%}
@@ -76,14 +85,17 @@ function arrange(corner) {
 export function createView(options, target) {
   const wanted = [options.lang, document.documentElement.lang, ...navigator.languages];
   const lang = wanted.map((tag) => tag?.toLowerCase().split(/[-_]/)[0] ?? '').find((code) => Object.hasOwn(LANGUAGES, code)) ?? 'en';
+  const [chat, unreachable, tryAgain] = LANGUAGES[lang];
   // The forum's own name may be for nobody to read.
-  const label = LANGUAGES[lang] + (options.title ? `: ${options.title}` : '');
+  const label = chat + (options.title ? `: ${options.title}` : '');
 
   const badge = h('span', { class: 'badge', hidden: '', dir: 'ltr' });
   const bubble = h('path', { d: 'M5 4h14a2 2 0 0 1 2 2v9a2 2 0 0 1-2 2h-7l-5 4v-4H5a2 2 0 0 1-2-2V6a2 2 0 0 1 2-2Z' });
   const text = h('span', { class: 'text', dir: 'auto' });
   const opener = h('button', { class: 'opener', 'aria-haspopup': 'dialog' }, h('svg', { viewBox: '0 0 24 24', 'aria-hidden': 'true' }, bubble), text, badge);
-  const panel = h('section', { role: target ? 'region' : 'dialog', 'aria-label': label, hidden: '', tabindex: '-1' });
+  const retry = h('button', {}, tryAgain);
+  const notice = h('div', { role: 'alert' }, h('p', { dir: 'auto' }, unreachable), retry);
+  const panel = h('section', { role: target ? 'region' : 'dialog', 'aria-label': label, hidden: '', tabindex: '-1' }, notice);
   const all = h('div', { lang }, panel, opener);
   const host = h('div', {});
   const shadow = host.attachShadow({ mode: 'open' });
@@ -150,5 +162,5 @@ export function createView(options, target) {
   /** Keeps the chat out of sight until the next `restyle`, so that its button neither jumps nor changes its colour. */
   const conceal = () => all.classList.toggle('waiting', !target);
   const followsPage = () => (options.theme || appearance.theme) === 'page';
-  return { host, shadow, opener, panel, label, showUnread, restyle, conceal, followsPage, parameters };
+  return { host, shadow, opener, panel, retry, label, showUnread, restyle, conceal, followsPage, parameters };
 }

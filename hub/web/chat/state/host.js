@@ -74,6 +74,14 @@ export function connectWidget() {
   site.changed.on(tellConversation);
   account.changed.on(tellConversation);
   feed.changed.on(tellMessages);
-  listen(window, 'message', ({ data }) => data === 'loaded' && tellParent({ ready: true }));
+  // The widget asks when the frame has loaded, and when it has forgotten a person.
+  listen(window, 'message', ({ data }) => {
+    if (data === 'loaded') {
+      told = '';
+      tellParent({ ready: true });
+      tellUnread();
+      tellConversation();
+    }
+  });
   tellParent({ ready: true });
 }

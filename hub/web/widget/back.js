@@ -1,0 +1,54 @@
+// Lets the browser's Back close a chat that fills the screen.
+//
+// Opening such a chat adds an *entry* to the history. It is a copy of the page's own entry, so a router finds the address and the state
+// that it expects. Back leaves that entry, and stays on the page.
+
+import { coversPage } from './view.js';
+
+/** This is the entry's place. It is empty if there is no entry. */
+let entry = '';
+/** The widget itself is going back. */
+let isReturning = false;
+let closeChat = () => false;
+
+/** The place changes when the website adds an entry of its own, or changes its address. */
+const place = () => history.length + location.href;
+
+/**
+ * Adds the entry for a chat that has opened.
+ * @param {() => boolean} close It closes the chat, and returns whether that was open.
+ */
+export function catchBack(close) {
+  closeChat = close;
+  if (coversPage() && window === top && entry !== place()) {
+    // Routers and statistics replace `history.pushState`, and would take this for a new page.
+    History.prototype.pushState.call(history, history.state, '');
+    entry = place();
+  }
+}
+
+/**
+ * Leaves the entry when the visitor closes the chat.
+ *
+ * A script that closes the chat may go to another page next, and going back would cancel that. So the entry stays in that case, and the
+ * next Back skips it.
+ */
+export function releaseBack() {
+  if (entry === place() && !isReturning) {
+    isReturning = true;
+    history.back();
+  }
+}
+
+addEventListener('popstate', (event) => {
+  const isOwn = entry === place();
+  const hasClosed = isReturning || (entry && closeChat());
+  entry = '';
+  isReturning = false;
+  if (isOwn) {
+    event.stopImmediatePropagation();
+    if (!hasClosed) {
+      history.back();
+    }
+  }
+}, true);
