@@ -9,10 +9,20 @@ import { body, byId, h, isTouch } from './dom.js';
 /** The `keyCode` of a key that belongs to an input method. Safari says no more than this of the Enter that confirms a word. */
 const INPUT_METHOD = 229;
 
+/**
+ * Returns whether a hub has made a title of a name like `blog/2026/green-tea`, which is not meant for readers.
+ * @param {string} title
+ */
+const isRawName = (title) => title.includes('/') && title.toLowerCase().split(' ').every((word) => page.forum.toLowerCase().includes(word));
+
 /** @param {string} title */
 export function showTitle(title) {
   page.title = title;
-  byId('title').textContent = page.options.get('title') || title || text('chat');
+  // An inline chat stands under its page's heading, so it shows one only if its snippet gives one.
+  const isInline = page.options.get('widget') === 'inline';
+  const heading = page.options.get('title') || (isInline || isRawName(title) ? '' : title);
+  byId('title').textContent = heading || text('chat');
+  byId('title').classList.toggle('unseen', isInline && !heading);
   // AtomJump's front end puts it into somebody's page as markup.
   if (title) {
     tellParent({ title: title.replace(/<(?=[a-z!?/])/gi, '') });
@@ -59,6 +69,9 @@ export function startFrame() {
   byId('close').addEventListener('click', () => tellParent({ close: true }));
   showTitle(page.title);
   connection.changed.on(showConnection);
+  // The keyboard must reach the notices while they scroll.
+  const notices = byId('notices');
+  new ResizeObserver(() => { notices.tabIndex = notices.scrollHeight > notices.clientHeight ? 0 : -1; }).observe(notices);
 
   listen(window, 'keydown', (event) => {
     if (event.isComposing || event.keyCode === INPUT_METHOD) {

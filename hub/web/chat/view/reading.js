@@ -103,16 +103,28 @@ function announce() {
 }
 
 /**
- * Goes to a message, and loads older ones until it is there. Resolves with whether it was found.
+ * Loads older messages until the timeline has this one, or has no more room. Resolves with whether it is there.
+ * @param {number} id
+ */
+export async function loadUpTo(id) {
+  const target = timeline.byId.get(id) ?? await feed.find(id);
+  while (target && !timeline.byId.has(id) && timeline.indexAfter(target) === 0 && await feed.readOlder());
+  return timeline.byId.has(id);
+}
+
+/** @param {Element} item */
+export const flash = (item) => item.animate({ backgroundColor: ['var(--flash)', 'var(--flash)', 'transparent'] }, 2000);
+
+/**
+ * Goes to a message, and resolves with whether it was found.
  * @param {number} id
  */
 export async function goTo(id) {
-  const target = timeline.byId.get(id) ?? await feed.find(id);
-  while (target && !timeline.byId.has(id) && timeline.indexAfter(target) === 0 && await feed.readOlder());
+  await loadUpTo(id);
   const item = list.scrollTo(id);
   if (item) {
     item.focus({ preventScroll: true });
-    item.animate({ backgroundColor: ['var(--flash)', 'var(--flash)', 'transparent'] }, 2000);
+    flash(item);
     update();
   }
   return Boolean(item);
