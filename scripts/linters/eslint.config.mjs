@@ -4,6 +4,8 @@ import globals from 'globals';
 
 /** Modules export these names of globals. So they must reach the globals themselves through `window`. */
 const SHADOWED = ['moveTo', 'scroll', 'when'];
+/** The widget declares these names of globals. */
+const DECLARED = ['find', 'name', 'opener'];
 const RESERVED = Object.keys({ ...globals.builtin, ...globals.browser }).filter((name) => !SHADOWED.includes(name));
 
 export default [
@@ -16,6 +18,17 @@ export default [
   {
     files: ['hub/web/{assist,chat,dashboard,sites,widget}/**'],
     rules: { 'no-restricted-exports': ['error', { restrictedNamedExports: RESERVED }], 'no-restricted-globals': ['error', ...SHADOWED] },
+  },
+  // The linker shortens each name that the widget declares, also where that name means a global.
+  {
+    files: ['hub/web/widget/**'],
+    rules: {
+      'no-restricted-globals': ['error', ...SHADOWED, ...DECLARED],
+      'no-restricted-syntax': ['error', {
+        selector: `:matches(VariableDeclarator, FunctionDeclaration)[id.name=/^(${RESERVED.filter((name) => !DECLARED.includes(name)).join('|')})$/]`,
+        message: 'A global has this name.',
+      }],
+    },
   },
   // What a run of a page starts must end with it.
   {
