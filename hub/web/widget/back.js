@@ -41,11 +41,12 @@ export function releaseBack() {
 }
 
 addEventListener('popstate', (event) => {
-  const isOwn = entry === place();
-  const hasClosed = isReturning || (entry && closeChat());
+  const left = entry;
   entry = '';
+  const hasClosed = isReturning || (left && closeChat());
   isReturning = false;
-  if (isOwn) {
+  if (left === place()) {
+    // A router that hears of this would draw its page again. In Chromium, one that has listened before the widget still does.
     event.stopImmediatePropagation();
     if (!hasClosed) {
       history.back();
