@@ -3,7 +3,7 @@
 import { account } from './state/account.js';
 import { dropSession } from './state/api.js';
 import { connection } from './state/connection.js';
-import { sendLogouts } from './state/departure.js';
+import { sendLogouts, waitingLogouts } from './state/departure.js';
 import { failover } from './state/failover.js';
 import { feed } from './state/feed.js';
 import { connectWidget } from './state/host.js';
@@ -39,13 +39,16 @@ import { showTeaser } from './view/teaser.js';
 /** Whether something is on its way that no later page could send. */
 const isBusy = () => attachments.isBusy() || hasUnstoredMessage();
 
-function guardUnsent() {
+/** @param {Promise<void>} loggedOut It resolves when the hub has heard of each logout. */
+function guardUnsent(loggedOut) {
   listen(window, 'beforeunload', (event) => isBusy() && !failover.hasLeft && event.preventDefault());
   if (ownFrame?.envelope) {
     ownFrame.chat = { isBusy, hasUnstoredMessage, packPictures: attachments.pack };
   } else if (page.options.has('widget')) {
-    const tell = () => tellParent({ unsent: isBusy() || outbox.unsent().length ? text('not-sent') : '' });
+    const tell = () => tellParent({ unsent: isBusy() || outbox.unsent().length || waitingLogouts().length ? text('not-sent') : '' });
     [outbox.changed, attachments.changed].forEach((signal) => signal.on(tell));
+    // The outbox has started by the time of this call.
+    loggedOut.then(tell);
   }
 }
 
@@ -55,12 +58,15 @@ async function start() {
   if (page.options.has('widget')) {
     connectWidget();
   }
-  const brought = await failover.arrive();
-  sendLogouts();
-  await account.checkPerson();
+  const brought = await failover.arrive() ?? person.handover.brought;
+  const loggedOut = sendLogouts();
+  await account.checkPerson({ brought });
   composer.start(brought?.draft);
   startMentions();
-  focusField();
+  // Somebody who is typing as their session ends must not go on as a guest unawares.
+  if (!person.handover.said) {
+    focusField();
+  }
   await site.showPass();
   await site.signIn();
   site.signInError ||= brought?.signInError ?? '';
@@ -70,12 +76,13 @@ async function start() {
   site.follow();
   account.restore();
   unread.reload();
-  guardUnsent();
+  guardUnsent(loggedOut);
   if (site.signInError) {
     composer.refuseSending();
   } else {
     composer.allowSending();
-    attachments.unpack(brought?.pictures ?? ownFrame?.pictures ?? []);
+    attachments.unpack(brought?.pictures ?? ownFrame?.pictures?.splice(0) ?? []);
+    attachments.add(person.handover.files ?? []);
     outbox.start(brought?.waiting ?? []);
   }
   beginRenewals();

@@ -9,12 +9,13 @@ import { messageOf } from './timeline.js';
  * @typedef {object} Search
  * @property {(before: string) => Promise<{ value: MessagePage | null, hubTime?: number }>} list It reads a page of the forum.
  * @property {(message: Message) => boolean} isOwn
- * @property {number} lastSentId This is the newest post that a hub has confirmed to this browser.
  * @property {number} now
  */
 
 /** The clocks of two hubs differ by less than this. */
 const SLACK_MS = 60_000;
+/** A hub tells its time in whole seconds, and its answer is a moment old. */
+const ROUNDING_MS = 2000;
 
 /** @param {string} words */
 const normalised = (words) => words.replace(/\r\n?/g, '\n').trim();
@@ -25,23 +26,25 @@ const normalised = (words) => words.replace(/\r\n?/g, '\n').trim();
  * @param {Search} search
  * @returns {Promise<number | 'missing' | 'unclear' | 'unanswered'>} A number is the id under which it has arrived.
  */
-export async function findArrival(post, { list, isOwn, lastSentId, now }) {
+export async function findArrival(post, { list, isOwn, now }) {
   let isUnclear = false;
+  // Pages up to release 1.0.0 have stored no id, so only the time tells their posts from the messages just before.
+  const slackMs = post.afterId === undefined ? ROUNDING_MS : SLACK_MS;
   for (let before = ''; ;) {
     const { value, hubTime = now } = await list(before);
     if (!value) {
       return 'unanswered';
     }
     // The browser's clock may be wrong, so it only measures how long ago that was.
-    const since = (hubTime - (now - post.triedAt) - SLACK_MS) / 1000;
+    const since = (hubTime - (now - post.triedAt) - slackMs) / 1000;
     const messages = (value.messages ?? []).map(messageOf);
     const own = messages.filter((message) => isOwn(message) && message.id > (post.afterId ?? 0) && message.at >= since);
     const found = own.findLast((message) => message.id === Number(post.sid) || normalised(message.text) === normalised(post.words));
     if (found) {
       return found.id;
     }
-    // A plugin or another device may have changed its text, or its only copy may be damaged.
-    isUnclear ||= Boolean(value.incomplete) || own.some((message) => message.id > lastSentId);
+    // The author may have edited it on another device, or its only copy may be damaged.
+    isUnclear ||= Boolean(value.incomplete) || own.some((message) => message.isEdited);
     if (!value.older || messages.some((message) => message.at < since)) {
       return isUnclear ? 'unclear' : 'missing';
     }

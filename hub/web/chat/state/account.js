@@ -40,6 +40,8 @@ const CHECK_AGAIN_MS = 1000;
 const written = new Set();
 /** The name on the visitor's last message, with the mark that tells them from others of that name. */
 let shownName = '';
+/** The answer to a login was lost, and with it the session's new id. The guest is still there. */
+let isLoginLost = false;
 let requests = 0;
 let shownRequest = 0;
 
@@ -59,7 +61,7 @@ function verdictOn(now) {
   const user = Number(now.user);
   const isOther = Boolean(before?.user) && user !== before?.user;
   // The website says who its user is, so their drafts stay when a session of single sign-on ends.
-  const hasEnded = now.ended && !signedInSite() && Boolean(before?.user || rememberedUser());
+  const hasEnded = now.ended && !signedInSite() && !isLoginLost && Boolean(before?.user || rememberedUser());
   if (hasEnded || (before?.email && (isOther || !now.email))) {
     return 'leaves';
   }
@@ -109,8 +111,11 @@ export const account = {
   /** The name that was given; empty: none. */
   name: '',
 
-  /** Whoever was logged in here may have left while no chat was open: on another page, or by a new password on another device. */
-  async checkPerson() {
+  /**
+   * Whoever was logged in here may have left while no chat was open: on another page, or by a new password on another device.
+   * @param {import('./person.js').Handover} [handover] This belongs to whoever is here now.
+   */
+  async checkPerson(handover) {
     const before = !page.subject && store.get('account');
     // Until the hub has answered, the draft and the waiting messages may be somebody else's.
     while (before) {
@@ -119,7 +124,7 @@ export const account = {
         return;
       }
       if (value && !isSessionChanging()) {
-        person.leave({}, value.user ? session() : undefined);
+        person.leave({ ...handover, ...(value.user && { said: '' }) }, value.user ? session() : undefined);
       }
       await sleep(CHECK_AGAIN_MS);
     }
@@ -206,6 +211,7 @@ export const account = {
     } else if (verdict === 'leaves') {
       person.leave({}, value.user ? asked : undefined);
     } else {
+      store.set('user', null);
       person.change({ said: value.user || signedInSite() ? '' : text('logged-out') });
     }
     return verdict === 'stays';
@@ -247,10 +253,11 @@ export const account = {
     const guestName = leavesGuest ? '' : account.name;
     const { code, error } = await account.confirm([['email-opt', address], ['pd', password], leavesGuest ? ['leave_guest', '1'] : ['your-name-opt', guestName]]);
     if (!['LOGGED_IN', 'NEW_USER'].includes(code)) {
+      isLoginLost = !code && !leavesGuest;
       return error;
     }
     const isNewAccount = code === 'NEW_USER';
-    const handover = { said: text(isNewAccount ? 'new-account' : 'logged-in', address), isInSettings: true, guestName, isNewAccount };
+    const handover = { said: text(isNewAccount ? 'new-account' : 'logged-in', address), isInSettings: true, guestName, newAddress: isNewAccount ? address : '' };
     if (leavesGuest) {
       person.leave(handover, session());
     } else {
@@ -272,6 +279,12 @@ export const account = {
 
 feed.changed.on(() => { shownName = timeline.messages.findLast(account.wrote)?.author.shown ?? ''; });
 sessionRefused.on(account.refresh);
-sessionChanged.on(() => account.standing && account.refresh());
+sessionChanged.on(() => {
+  if (account.standing) {
+    // That key ends only the session's former id.
+    account.standing.logout_key = '';
+    account.refresh();
+  }
+});
 // Another page of this browser has written for the first time, or logged in.
 listen(window, 'storage', ({ key }) => key === 'loop-chat/user' && store.get('user')?.[0] === session() && account.refresh());

@@ -312,4 +312,4 @@ export function refusalOf(answer) {
 if (isVisitorKept) {
   keepStored();
 }
-setSession(knownSession() || session());
+setSession(knownSession() || session() || newSession());

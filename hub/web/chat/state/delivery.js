@@ -8,7 +8,6 @@ import { read, refusalOf, write } from './api.js';
 import { ownFrame } from './inbox.js';
 import { text } from './page.js';
 import { site } from './site.js';
-import { personStore } from './storage.js';
 
 /**
  * @typedef {import('../core/retry.js').Pending} Pending
@@ -91,6 +90,6 @@ export async function lookUp(post) {
     const answer = await read('messages', { ...(before && { before }), limit: 100 });
     return answer.value || isRetryable(answer.status) || answer.status === 401 ? answer : { value: { incomplete: true } };
   };
-  const arrival = await findArrival(post, { list, isOwn: account.wrote, lastSentId: personStore.get('sent'), now: Date.now() });
+  const arrival = await findArrival(post, { list, isOwn: account.wrote, now: Date.now() });
   return arrival === 'missing' && site.status.held > (post.heldBefore ?? 0) ? 0 : arrival;
 }

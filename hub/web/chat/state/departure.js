@@ -1,7 +1,7 @@
 // Makes a browser forget a person who has left, with or without the hub. The chat and the inbox share this, so it knows nothing of either.
 
 import { isRetryable, nextPause } from '../core/retry.js';
-import { later, lifetime, listen } from './lifetime.js';
+import { lifetime, listen, sleep, withinRun } from './lifetime.js';
 import { store, storeOf, uniqueNumber, windowStore } from './store.js';
 
 /**
@@ -56,7 +56,7 @@ export function forgetInForums(subject, site = '') {
 export function forgetOrdinaryPerson(session) {
   forgetInForums('');
   ['account', 'user', 'name'].forEach((name) => store.set(name, null));
-  ['your_name', 'email', 'phone'].forEach((name) => setCookie(name, ''));
+  ['your_name', 'email', 'phone', 'PHPSESSID'].forEach((name) => setCookie(name, ''));
   setCookie('ses', session);
   store.set('session', session);
   store.set('left', uniqueNumber());
@@ -73,18 +73,20 @@ export const waitingLogouts = () => logoutNames().map((name) => /** @type {Logou
  */
 export const queueLogout = (logout) => store.set(`logout/${uniqueNumber()}`, logout);
 
-/** Sends the stored logouts, and repeats that until a hub has answered. */
-export async function sendLogouts(pauseMs = 0) {
-  for (const name of logoutNames()) {
+/** Sends the stored logouts, and resolves when a hub has answered each. */
+export async function sendLogouts() {
+  let pauseMs = 0;
+  while (logoutNames().length) {
+    const [name] = logoutNames();
     const body = new URLSearchParams({ ...store.get(name), no_cookie: '1' });
     // The browser's cookie may be the next person's by now.
-    const answer = await fetch('logout.php', { method: 'POST', body, credentials: 'omit', keepalive: true }).catch(() => null);
+    const answer = await withinRun(fetch('logout.php', { method: 'POST', body, credentials: 'omit', keepalive: true }).catch(() => null));
     if (isRetryable(answer?.status ?? 0)) {
-      const next = nextPause(pauseMs, 0);
-      later(sendLogouts, next, next);
-      return;
+      pauseMs = nextPause(pauseMs, 0);
+      await sleep(pauseMs);
+    } else {
+      store.set(name, null);
     }
-    store.set(name, null);
   }
 }
 

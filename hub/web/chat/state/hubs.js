@@ -8,6 +8,7 @@ import { later, sleep } from './lifetime.js';
 
 
 
+
 /** A hub that is restarted is back by then. */
 const LEAVE_AFTER_MS = 8000;
 export const REACHED_WITHIN_MS = 4000;

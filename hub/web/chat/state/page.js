@@ -4,6 +4,7 @@ import { lifetime } from './lifetime.js';
 
 
 
+
 /**
  * @typedef {object} Variables
  * @property {{ uniqueFeedbackId: string, myMachineUser: string }} ajFeedback

@@ -11,7 +11,10 @@ import { store } from './store.js';
  * @typedef {object} Handover One run tells this to the next.
  * @property {string} [said] The page shows this sentence.
  * @property {boolean} [isInSettings] It does so in the settings, which stay open.
- * @property {boolean} [isNewAccount] A login has just opened an account.
+ * @property {string} [newAddress] A login has just opened an account with this address.
+ * @property {string} [mistyped] The person has logged out of that account, to correct this address.
+ * @property {import('./failover.js').Unsent | null} [brought] The page of another hub has sent this along.
+ * @property {File[]} [files] These pictures were on their way.
  * @property {string} [guestName] The person had this name before they logged in.
  * @property {string} [subject] This and the next two continue a session of single sign-on.
  * @property {string} [site]
@@ -34,7 +37,7 @@ function startWithoutPerson(handover) {
 
 export const person = {
   handover: /** @type {Handover} */ (lifetime.handover),
-  /** The same human goes on in the next run, so views store what they hold. */
+  /** @type {Signal<Handover>} The same human goes on in the next run, so views store what they hold, or hand it over. */
   changing: new Signal(),
   /** The hub has answered this token of single sign-on. */
   shownToken: '',
@@ -43,8 +46,8 @@ export const person = {
    * Begins anew for the same human, whose drafts and outbox stay.
    * @param {Handover} [handover]
    */
-  change(handover) {
-    person.changing.emit();
+  change(handover = {}) {
+    person.changing.emit(handover);
     lifetime.restart({ ...signOn(), ...handover });
   },
 

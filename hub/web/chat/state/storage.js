@@ -1,13 +1,23 @@
 // Says where this page stores what belongs to its forum, and to its person.
 
-import { PERSONAL } from './departure.js';
+import { hasLeftElsewhere, PERSONAL } from './departure.js';
 import { page } from './page.js';
 import { holdBack, Store, store, storeOf } from './store.js';
 
 export const forumStore = new Store(`${store.prefix}${page.forum}/`);
 
+/** A page hears a moment late that its person has left on another one, and must store nothing of theirs meanwhile. */
+class PersonStore extends Store {
+  /** @type {Store['set']} */
+  set(name, value) {
+    if (page.subject || !hasLeftElsewhere()) {
+      super.set(name, value);
+    }
+  }
+}
+
 /** This has what a person has written in this forum and not sent, and how far they have read. */
-export const personStore = new Store('');
+export const personStore = new PersonStore('');
 
 /** @param {string} subject */
 export function usePerson(subject) {

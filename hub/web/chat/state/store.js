@@ -8,7 +8,10 @@ import { lifetime } from './lifetime.js';
 
 const PREFIX = 'loop-chat/';
 const { unstored } = lifetime.kept;
-let isKept = true;
+let isHeldBack = false;
+let hasActed = false;
+
+export const isStored = () => hasActed || !isHeldBack;
 
 export class Store {
   /** @param {string} prefix */
@@ -41,7 +44,7 @@ export class Store {
     try {
       if (value === null) {
         window.localStorage.removeItem(key);
-      } else if (!isKept && this !== windowStore) {
+      } else if (!isStored() && this !== windowStore) {
         unstored.set(key, JSON.stringify(value));
       } else {
         window.localStorage.setItem(key, JSON.stringify(value));
@@ -80,22 +83,20 @@ export const storeOf = (subject) => (subject ? new Store(`loop-person/${encodeUR
 
 export const kept = new Signal();
 
-/** Keeps values in memory only, until `keepStored` is called. */
+/** Keeps values in memory only, unless `keepStored` is called or has been. */
 export function holdBack() {
-  isKept = false;
+  isHeldBack = true;
 }
 
 /** From now on values outlast the page. */
 export function keepStored() {
-  isKept = true;
+  hasActed = true;
   [...unstored].forEach(([key, json]) => new Store('').set(key, JSON.parse(json)));
   kept.emit();
 }
 
 /** Whether a waiting message would go with the page, because the storage is full or forbidden. */
 export const hasUnstoredMessage = () => [...unstored.keys()].some((key) => key.includes('/waiting/'));
-
-export const isStored = () => isKept;
 
 /** Returns decimal digits that no other message, draft or page has. */
 export function uniqueNumber() {

@@ -7,9 +7,10 @@ import { answerOf, refusalOf, session } from '../state/api.js';
 import { connection } from '../state/connection.js';
 import { later, lifetime, withinRun } from '../state/lifetime.js';
 import { onThisHub, text } from '../state/page.js';
+import { person } from '../state/person.js';
 import { button, byId, h, icon } from './dom.js';
 
-/** @typedef {{ item: HTMLElement, url: string, file?: Blob, request?: XMLHttpRequest, pauseMs: number, timer: number }} Upload */
+/** @typedef {{ item: HTMLElement, url: string, chosen?: File, file?: Blob, request?: XMLHttpRequest, pauseMs: number, timer: number }} Upload */
 
 const PICTURES_MAX = 2;
 const WIDTH_MAX = 2560;
@@ -146,6 +147,7 @@ function send(upload) {
 /** @param {File} file */
 async function add(file) {
   const upload = begin('');
+  upload.chosen = file;
   const progress = h('progress', { max: 1 });
   progress.setAttribute('aria-label', text('uploading'));
   show(upload, progress);
@@ -227,5 +229,8 @@ export const attachments = {
   },
 };
 
+person.changing.on((handover) => {
+  handover.files = uploads.flatMap(({ url, chosen }) => (!url && chosen) || []);
+});
 lifetime.ending.on(() => uploads.forEach((upload) => upload.request?.abort()));
 connection.restored.on(() => uploads.filter((upload) => upload.timer).forEach(send));

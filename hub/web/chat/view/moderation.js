@@ -4,7 +4,9 @@ import { Signal } from '../core/signal.js';
 import { account } from '../state/account.js';
 import { denialOf } from '../state/api.js';
 import { feed, timeline } from '../state/feed.js';
+import { outbox } from '../state/outbox.js';
 import { page, text } from '../state/page.js';
+import { person } from '../state/person.js';
 import { site } from '../state/site.js';
 import { composer } from './composer.js';
 import { body, button, byId, dialogById, durationOf, h, inputById, say } from './dom.js';
@@ -29,6 +31,8 @@ const length = Object.assign(document.createElement('select'), { id: 'ban-length
 
 /** @type {number[]} These users may be the same person as the author whom the dialog is about. */
 let aliases = [];
+/** This says why the previous run has ended, until the visitor writes. */
+let farewell = person.handover.isInSettings ? '' : person.handover.said;
 
 /** Messages have been deleted from the dialog. */
 export const deleted = new Signal();
@@ -217,7 +221,7 @@ function showNotice() {
   const signIn = site.signInError && `${text('sign-in-failed')} ${site.signInError}`;
   const denial = site.hasSignOnEnded ? text('sign-on-ended') : refusal && denialOf(refusal, until);
   const standing = denial || signIn || (held && !byId('waiting').childElementCount ? text('held-count', held) : '');
-  const sentence = [standing, feed.isIncomplete && text('incomplete')].filter(Boolean).join(' ');
+  const sentence = [farewell, standing, feed.isIncomplete && text('incomplete')].filter(Boolean).join(' ');
   if (byId('site-said').textContent !== sentence) {
     byId('site-said').textContent = sentence;
   }
@@ -251,6 +255,11 @@ export function startModeration() {
   site.changed.on(() => scroll.keep(showStatus));
   feed.applied.on((changes) => changes.has(site.status.pinned_message_id) && showPinned());
   feed.changed.on(showNotice);
+  outbox.confirmed.on(() => {
+    farewell = '';
+    scroll.keep(showNotice);
+  });
+  showNotice();
   feed.relisted.on(showPinned);
   deleted.on(feed.read);
 }

@@ -11,7 +11,6 @@ import { person } from '../state/person.js';
 import { site } from '../state/site.js';
 import { forumStore } from '../state/storage.js';
 import { unread } from '../state/unread.js';
-import { composer } from './composer.js';
 import { body, button, byId, dialogById, inputById, say } from './dom.js';
 import { download } from './download.js';
 import { eraseSelf, exportData, saveRetention, showErasure, showRetention } from './erasure.js';
@@ -89,7 +88,8 @@ function show() {
     'read-only': !account.mayWrite(), 'account': standing, 'login-form': !standing?.email, 'logged-in': standing?.email, 'subscribers': maySubscribe && !site.status.site,
     'subscribe': maySubscribe, 'name-form': !site.status.signed_in, 'forum-form': standing?.owner || mayClaim, 'claim-hint': mayClaim,
     'remove-password': standing?.protected && !site.status.members_only, 'assist-wish': standing?.may_assist,
-    'unsent-warning': hasUnsent(page.subject), 'guest-choice': isGuestWithMessages(), 'guest-device': isGuestWithMessages() && site.isAtDesk(),
+    'unsent-warning': hasUnsent(page.subject) && (standing?.email || (isGuestWithMessages() && site.isAtDesk())),
+    'guest-choice': isGuestWithMessages(), 'guest-device': isGuestWithMessages() && site.isAtDesk(),
   };
   Object.entries(visible).forEach(([id, isVisible]) => { byId(id).hidden = !isVisible; });
   form.hidden = !account.mayWrite();
@@ -125,21 +125,19 @@ async function logIn() {
 
 /** Goes on with what the previous run was doing when it ended. */
 async function resume() {
-  const { said: sentence, isInSettings, guestName, isNewAccount } = person.handover;
-  if (!isInSettings) {
-    if (sentence) {
-      composer.complain(sentence);
-    }
-    return;
-  }
+  const { said: sentence, guestName, newAddress, mistyped } = person.handover;
   dialog.showModal();
   report('', sentence);
-  if (isNewAccount) {
+  if (newAddress) {
     // Whoever has mistyped the address has a new account instead of their own.
-    said.append(' ', button('way-back', () => account.logOut({ isInSettings: true, guestName }), text('not-my-address')));
+    said.append(' ', button('way-back', () => account.logOut({ isInSettings: true, guestName, mistyped: newAddress }), text('not-my-address')));
   }
+  email.value = mistyped ?? '';
   await account.refresh();
   showRetention();
+  if (mistyped) {
+    email.select();
+  }
   if (guestName && !account.name) {
     await (account.standing?.email ? account.change([['your-name-opt', guestName]]) : account.setName(guestName));
   }
@@ -266,7 +264,9 @@ export function startSettings() {
   outbox.changed.on(() => dialog.open && show());
   show();
   lock(page.isLocked);
-  resume();
+  if (person.handover.isInSettings) {
+    resume();
+  }
 }
 
 site.changed.on(show);

@@ -100,7 +100,9 @@ test('after an hour, a message is looked for, and sent again only if it is surel
     ['an earlier message has its text', () => [own(62, 'hi')], { afterId: 62 }, 1, []],
     ['one from before its first attempt has its text', () => [own(63, 'hi', 7200)], {}, 1, []],
     ['somebody else has written its text', () => [{ ...own(64, 'hi'), author: { id: 8 } }], {}, 1, []],
-    ['a plugin may have changed its text', () => [own(900, 'HI')], {}, 0, [doubt]],
+    ['one from just before its first attempt has its text', () => [own(63, 'hi', 3610)], {}, 1, []],
+    ['its author has written on another device', () => [own(66, 'other')], {}, 1, []],
+    ['its author may have edited it there', () => [{ ...own(67, 'other'), edited: true }], {}, 0, [doubt]],
   ];
   for (const [name, listed, facts, attempts, refusals] of cases) {
     held = facts.held ?? 0;
