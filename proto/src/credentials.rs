@@ -19,6 +19,9 @@ pub const VERSION: &str = "loop-version";
 /// The header in which a program says whose session it speaks for, and in which a browser's page is told its next one.
 pub const SESSION: &str = "loop-session";
 
+/// The header in which a client of the JSON API states whose session it believes to have.
+pub const USER: &str = "loop-user";
+
 /// The header of a proof of work that a site asks for, and the one in which a program asks for it or gives its solution.
 pub const CHALLENGE: &str = "loop-challenge";
 /// See [`CHALLENGE`].

@@ -224,6 +224,7 @@ impl v1::SiteEntry {
             Some(Value::Erasure(erasure)) => vec![&mut erasure.user_id],
             Some(Value::Forum(forum)) => vec![&mut forum.visitor, &mut forum.heir],
             Some(Value::FormerSite(forum)) => vec![&mut forum.visitor, &mut forum.heir],
+            Some(Value::Inheritance(inheritance)) => vec![&mut inheritance.guest, &mut inheritance.heir],
             Some(Value::Conversation(conversation)) => vec![&mut conversation.user_id],
             Some(Value::Contact(contact)) => vec![&mut contact.user_id],
             Some(Value::Push(subscription)) => vec![&mut subscription.user_id],

@@ -359,7 +359,8 @@ fn headers_of(context: &ReplyContext, headers: &mut HeaderMap, unix_seconds: u64
             session_headers(headers);
             headers.insert(CACHE_CONTROL, HeaderValue::from_static("private, no-store, no-transform"));
         }
-        Endpoint::Logout => {
+        // A logout by a key has no session, and the cookies may be the next person's.
+        Endpoint::Logout if !context.session.secret().is_empty() => {
             session_headers(headers);
             for cookie in FORGOTTEN {
                 headers.append(SET_COOKIE, HeaderValue::from_static(cookie));

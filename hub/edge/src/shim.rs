@@ -426,6 +426,7 @@ fn door_of(
         // Nobody here knows what it changes, and by which method.
         _ if head.route == Route::Plugin => Ok(Door::Write),
         _ if parts.method == Method::HEAD => Ok(Door::Read),
+        _ if is_logout_by_key(endpoint, params) => Ok(Door::Account),
         Endpoint::Confirm | Endpoint::Logout | Endpoint::Session if is_foreign(parts, head, params) => {
             Err(Refusal::Foreign)
         }
@@ -463,6 +464,11 @@ fn is_by_robot(headers: &HeaderMap, params: &Params) -> bool {
         && headers.get(http::header::USER_AGENT).is_some_and(|agent| is_robot(agent.as_bytes()))
 }
 
+/// Returns whether a request ends the session that a logout key names. The browser's present session plays no part in it.
+fn is_logout_by_key(endpoint: Endpoint, params: &Params) -> bool {
+    endpoint == Endpoint::Logout && params.has("key")
+}
+
 /// Robots are nobody.
 fn session_of(
     endpoint: Endpoint,
@@ -471,7 +477,7 @@ fn session_of(
     cookies: &Cookies<'_>,
     env: &dyn Environment,
 ) -> Result<Session, Refusal> {
-    if is_by_robot(headers, params) {
+    if is_by_robot(headers, params) || is_logout_by_key(endpoint, params) {
         return Ok(Session::none());
     }
     let is_link = is_link(headers);

@@ -559,6 +559,18 @@ pub trait Forums: Send + Sync + 'static {
         Box::pin(async { true })
     }
 
+    /// Returns whether the call's session is this user's in the call's forum, or anywhere if the call names no forum.
+    /// `is_fresh` says that this hub has caught up with the others since the request came.
+    fn is_user(
+        &self,
+        _call: ClientCall,
+        _user: u32,
+        _is_fresh: bool,
+        _within: Duration,
+    ) -> BoxFuture<'_, Result<bool, CallError>> {
+        Box::pin(async { Err(CallError::Upgrading) })
+    }
+
     /// Logs out, or mails a link to a new password, as the call's endpoint says.
     fn manage_account(&self, _call: ClientCall, _within: Duration) -> BoxFuture<'_, Result<(), SiteError>> {
         Box::pin(async { Err(CallError::Upgrading.into()) })

@@ -29,6 +29,8 @@ pub struct Write {
     /// Whether the write is refused if it names a message that does not exist for its client. The PHP routes and
     /// the gRPC method `Reply` accept such a write, as AtomJump does.
     pub is_strict: bool,
+    /// Whether the hub has found that the write deletes a message which its client has inherited from a guest.
+    pub is_by_heir: bool,
     /// A label that the receipt repeats, so that the client or a later attempt recognises the post.
     pub msg_id: Option<String>,
     /// How hubs of version 1 recognise a retry of this post, if it has an idempotency key.
@@ -119,6 +121,7 @@ impl Write {
             forum,
             action,
             is_strict: false,
+            is_by_heir: false,
             msg_id: None,
             v1_identity: None,
             page_url: None,

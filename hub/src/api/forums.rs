@@ -267,6 +267,22 @@ impl Forums for HubGateway {
         })
     }
 
+    fn is_user(
+        &self,
+        call: ClientCall,
+        user: u32,
+        is_fresh: bool,
+        within: Duration,
+    ) -> BoxFuture<'_, Result<bool, CallError>> {
+        Box::pin(async move {
+            if !is_fresh {
+                self.log.fresh(Instant::now() + within).await?;
+            }
+            let pay = || self.limits.read(&call);
+            self.accounts.is_user(&call, user, pay, Instant::now() + within).await
+        })
+    }
+
     fn manage_account(&self, call: ClientCall, within: Duration) -> BoxFuture<'_, Result<(), SiteError>> {
         Box::pin(async move {
             if call.request.endpoint() == v1::Endpoint::ClearPass && !self.accounts.sends_mail() {

@@ -150,13 +150,14 @@ impl Gateway for HubGateway {
                 Endpoint::Session => self.limits.read(&call),
                 _ => self.limits.write(&call),
             };
+            let own = call.request.session_id.clone();
             let routed = async { admitted.map(|()| self.route(&mut call, within))?.await };
             match routed.await {
                 Err(error) => Identified::as_before(Err(error)),
                 Ok(deadline) if has_forgotten => {
                     Identified::as_before(self.accounts.forgotten(&call, deadline).await)
                 }
-                Ok(deadline) => self.accounts.answer(call, next, deadline).await,
+                Ok(deadline) => self.accounts.answer(call, own, next, deadline).await,
             }
         })
     }

@@ -83,6 +83,11 @@ impl MessageKey {
         &self.0.secret
     }
 
+    /// Derives a key for another purpose. It does not reveal this one.
+    pub fn derive(&self, purpose: &[u8]) -> [u8; 32] {
+        keyed_hash(&hmac::Key::new(HMAC_SHA256, &self.0.secret), &[purpose])
+    }
+
     /// Returns this key and its former ones, each by itself.
     #[doc(hidden)]
     pub fn all(&self) -> Vec<Self> {

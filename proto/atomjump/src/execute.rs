@@ -15,7 +15,7 @@ pub fn execute<V: WriteView>(call: &Call, session: Session<'_>, view: &V) -> Res
     match (call.endpoint, call.forum) {
         (Endpoint::Shout, Some(_)) => shout::execute(call, session, view),
         (Endpoint::HideMessage, Some(_)) => {
-            let viewer = Viewer { user: session.user(), ip: &call.request.ip, group: None };
+            let viewer = Viewer::new(session.user(), &call.request.ip);
             let facts = hide::facts(&call.request, &viewer, view)?;
             Ok(Executed { facts, receipt: status(200), ..Executed::default() })
         }

@@ -412,7 +412,7 @@ mod tests {
         let row = taken(row, 100).unwrap();
         assert!(!format!("{row:?}").contains("db8") && row.html.contains("0.0.0.0:464"), "{row:?}");
 
-        let sees = |user| crate::view::Viewer { user, ip: "192.97.98.99", group: None }.sees(&row);
+        let sees = |user| crate::view::Viewer::new(user, "192.97.98.99").sees(&row);
         assert_eq!([Some(464), Some(465), Some(415), None].map(sees), [true, true, false, false]);
     }
 

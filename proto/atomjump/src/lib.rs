@@ -19,6 +19,7 @@ mod endpoints;
 pub mod escape;
 mod execute;
 mod executed;
+mod guests;
 pub mod import;
 mod json;
 mod language;
@@ -70,6 +71,7 @@ pub use endpoints::{
 };
 pub use execute::{execute, execute_refused};
 pub use executed::{Executed, message_of};
+pub use guests::Guests;
 pub use language::{Language, Words};
 pub use limits::{FieldError, PASSWORD_BYTES_MAX, check_fields};
 pub use list::{KeptList, ListForm};

@@ -125,8 +125,8 @@ impl<'a> Reviser<'a> {
 
     /// The same person, who also sees this private message.
     #[must_use]
-    pub const fn seeing(&self, row: &v1::MessageStored) -> Self {
-        Self { viewer: Viewer { group: row.whisper_to_id, ..self.viewer }, ..*self }
+    pub fn seeing(&self, row: &v1::MessageStored) -> Self {
+        Self { viewer: Viewer { group: row.whisper_to_id, ..self.viewer.clone() }, ..*self }
     }
 
     /// The row after the revision; `None` if it is so already.
@@ -159,13 +159,14 @@ impl<'a> Reviser<'a> {
         is_on: bool,
     ) -> Result<v1::MessageStored, RevisionError> {
         let user = self.viewer.user.ok_or(RevisionError::NotFound)?;
+        let is_own = |other: &u32| self.viewer.is_user(*other);
         let mut message = Message::from_row(row);
         let reactions = &mut message.reactions;
         // Keyboards differ in whether they add the selector for a coloured glyph.
         let plain = |emoji: &str| as_stored(emoji).replace('\u{fe0f}', "");
         match reactions.iter_mut().find(|reaction| plain(&reaction.emoji) == plain(emoji)) {
-            Some(reaction) if !is_on => reaction.user_ids.retain(|other| *other != user),
-            Some(reaction) if !reaction.user_ids.contains(&user) => reaction.user_ids.push(user),
+            Some(reaction) if !is_on => reaction.user_ids.retain(|other| !is_own(other)),
+            Some(reaction) if !reaction.user_ids.iter().any(is_own) => reaction.user_ids.push(user),
             None if is_on => reactions.push(v1::Reaction { emoji: emoji.to_owned(), user_ids: vec![user] }),
             _ => {}
         }
@@ -189,7 +190,7 @@ mod tests {
         revision: &Revision,
     ) -> Result<Option<v1::MessageStored>, RevisionError> {
         let request = Request::of(&v1::ClientRequest::default(), Params::default(), HubTime(0));
-        let viewer = Viewer { user: Some(user), ip: "192.1.1.1", group: None };
+        let viewer = Viewer::new(Some(user), "192.1.1.1");
         Reviser { request: &request, viewer, may_write: true }.revise(row, revision)
     }
 

@@ -3,6 +3,8 @@
 
 use loop_proto::v1;
 
+use crate::guests::Guests;
+
 /// Who a session is to a forum, as far as the hubs decide about it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Role {
@@ -23,12 +25,13 @@ pub struct Session<'a> {
     record: Option<&'a v1::SessionRecord>,
     role: Role,
     is_confirmed: bool,
+    guests: Option<&'a Guests>,
 }
 
 impl<'a> Session<'a> {
     /// Looks at the record.
     pub fn of(record: Option<&'a v1::SessionRecord>) -> Self {
-        Self { record, role: Role::default(), is_confirmed: false }
+        Self { record, role: Role::default(), is_confirmed: false, guests: None }
     }
 
     /// The same, in the forum it looks at.
@@ -39,6 +42,16 @@ impl<'a> Session<'a> {
     /// The same. `is_confirmed`: whoever has its account has shown to read the mail of its address.
     pub fn as_confirmed(self, is_confirmed: bool) -> Self {
         Self { is_confirmed, ..self }
+    }
+
+    /// Returns the same session, whose user has inherited the messages of these guests in the forum.
+    pub fn as_heir_of(self, guests: &'a Guests) -> Self {
+        Self { guests: Some(guests), ..self }
+    }
+
+    /// Returns those guests.
+    pub fn guests(self) -> Guests {
+        self.guests.cloned().unwrap_or_default()
     }
 
     /// Who writes in it; `None` before its first write.

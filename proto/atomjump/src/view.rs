@@ -9,6 +9,7 @@ use bytes::Bytes;
 use loop_proto::v1;
 
 use crate::{
+    guests::Guests,
     list::{KeptList, ListForm},
     names,
     request::is_nobodys,
@@ -22,7 +23,7 @@ pub const ROW_BYTES_MAX: usize = 40_000;
 const PLACES_BYTES: usize = 112;
 
 /// Whoever reads or writes.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub struct Viewer<'a> {
     /// The session's user.
     pub user: Option<u32>,
@@ -30,9 +31,16 @@ pub struct Viewer<'a> {
     pub ip: &'a str,
     /// The group whose whispers it may see.
     pub group: Option<u32>,
+    /// The guests whose messages in this forum are the user's.
+    pub guests: Guests,
 }
 
-impl Viewer<'_> {
+impl<'a> Viewer<'a> {
+    /// Returns a viewer who is in no group, and has inherited nothing.
+    pub const fn new(user: Option<u32>, ip: &'a str) -> Self {
+        Self { user, ip, group: None, guests: Guests::NONE }
+    }
+
     /// Whether the row may be shown. Many sessions share an address, so only a user's id gives access to a private row.
     pub fn sees(&self, row: &v1::MessageStored) -> bool {
         row.whisper_to_address.is_empty()
@@ -52,16 +60,21 @@ impl Viewer<'_> {
         has_target && self.user.is_some() && (self.is_recipient(row) || self.is_author(row))
     }
 
-    /// Whether the row was written by this user, or, having no user, from this address.
+    /// Whether the row was written by this user or one of their guests, or, having no user, from this address.
     pub fn is_author(&self, row: &v1::MessageStored) -> bool {
         match row.author_id {
-            Some(author) => self.user == Some(author),
+            Some(author) => self.is_user(author),
             None => row.author_address == self.ip,
         }
     }
 
     fn is_recipient(&self, row: &v1::MessageStored) -> bool {
-        row.whisper_to_id.is_some_and(|to| self.user == Some(to) || self.group == Some(to))
+        row.whisper_to_id.is_some_and(|to| self.is_user(to) || self.group == Some(to))
+    }
+
+    /// Returns whether this is the viewer's user, or one of their guests.
+    pub fn is_user(&self, user: u32) -> bool {
+        self.user == Some(user) || self.guests.contains(user)
     }
 }
 
@@ -196,7 +209,7 @@ mod tests {
     use super::*;
 
     fn viewer(user: u32) -> Viewer<'static> {
-        Viewer { user: Some(user), ip: "192.1.1.1", group: None }
+        Viewer::new(Some(user), "192.1.1.1")
     }
 
     fn whisper(to_address: &str, to_id: Option<u32>) -> v1::MessageStored {
@@ -233,7 +246,7 @@ mod tests {
 
     #[test]
     fn whispers_of_robots_and_to_them_are_not_every_robots() {
-        let robot = Viewer { user: None, ip: "192.0.0.0", group: None };
+        let robot = Viewer::new(None, "192.0.0.0");
         let said =
             v1::MessageStored { author_id: None, author_address: robot.ip.into(), ..whisper("", None) };
         assert!(robot.sees(&said) && robot.is_author(&said) && !robot.is_own(&said));
@@ -249,5 +262,14 @@ mod tests {
         assert!(!viewer(9).sees(&row));
         let public = whisper("", None);
         assert!(Viewer { user: None, ..viewer(9) }.sees(&public) && !viewer(7).is_whisper(&public));
+    }
+
+    #[test]
+    fn an_heir_has_the_messages_of_their_guests_and_no_others() {
+        let row = whisper("192.9.9.9", Some(8));
+        let heir_of = |guest| Viewer { guests: Guests::from_iter([20, guest, 3]), ..viewer(9) };
+        assert!(heir_of(7).sees(&row) && heir_of(7).is_own(&row));
+        assert!(heir_of(8).sees(&row) && !heir_of(8).is_own(&row));
+        assert!(!heir_of(6).sees(&row));
     }
 }

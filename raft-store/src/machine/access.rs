@@ -183,7 +183,9 @@ impl HubState {
         let known = SessionKey::parse(session_id).and_then(|id| self.logged_in_to(&id));
         let (session, account) = known.unzip();
         let role = forum.map(|forum| self.role_of(session.map(Arc::as_ref), forum));
+        let key = forum.and_then(|forum| self.forum(forum)).map(|forum| forum.key);
         Visitor {
+            guests: session.map(|session| self.guests_in(key, session.user_id)).unwrap_or_default(),
             session: session.cloned(),
             role: role.unwrap_or_default(),
             is_confirmed: account.flatten().is_some_and(|account| account.is_confirmed),

@@ -84,7 +84,7 @@ impl<'a> Applicant<'a> {
         }
         self.check_standing(sender)?;
         let Self { state, scope, user, now, .. } = *self;
-        let is_blocked = |user| state.sites.get(&Key::of_block(scope, sender.recipient, user)).is_some();
+        let is_blocked = |user| state.sites.has_blocked(scope, sender.recipient, user);
         if sender.recipient != 0 && user.is_some_and(is_blocked) {
             return Err(Denial::Blocked);
         }
@@ -144,14 +144,16 @@ impl HubState {
             .admit(sender)
     }
 
-    /// The bans of a person, also those from before an erasure.
+    /// The bans of a person, also those from before a login or an erasure.
     fn bans_of(&self, scope: Scope, user: u32) -> impl Iterator<Item = &Arc<Entry>> {
         // Few sites have bans, and so few writes pay for the hash.
         let has_bans = self.level >= level::INVENTORY && self.sites.usage(scope, Kind::Ban).0 > 0;
         let identity = has_bans.then(|| self.identity_hash(scope, user)).flatten();
         let earlier =
             identity.into_iter().flat_map(move |hash| self.sites.at_address(scope, Kind::Ban, hash));
-        self.sites.get(&Key::new(scope, Kind::Ban, user.into())).into_iter().chain(earlier)
+        let guests = has_bans.then(|| self.sites.with_guests(user).skip(1)).into_iter().flatten();
+        let users = std::iter::once(user).chain(guests);
+        users.filter_map(move |user| self.sites.get(&Key::new(scope, Kind::Ban, user.into()))).chain(earlier)
     }
 
     /// Whether a person is banned. A mute does not count, and neither does the ban of a neighbour's address.

@@ -150,6 +150,7 @@ pub const fn of_entry(value: &Value) -> Fate {
         | Value::FormerSite(_)
         | Value::Member(_)
         | Value::Identity(_)
+        | Value::Inheritance(_)
         | Value::Invitation(_) => Carried,
         Value::Ban(_) | Value::Block(_) | Value::Held(_) | Value::Report(_) | Value::Event(_) => Carried,
         Value::Private(_) | Value::Conversation(_) | Value::Contact(_) | Value::Push(_) => Carried,

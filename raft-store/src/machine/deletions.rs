@@ -5,7 +5,6 @@
 use std::sync::Arc;
 
 use loop_proto::{
-    ids::ForumKey,
     sites::Scope,
     v1::{self, fact::Kind as FactKind},
 };
@@ -53,19 +52,6 @@ fn is_post(task: &TaskBody) -> bool {
 
 #[doc(hidden)]
 impl HubState {
-    /// Whose an author's messages in a forum are. In a conversation that a guest has handed over, they are the heir's.
-    pub fn person_in(&self, forum: ForumKey, author: u32) -> u32 {
-        let in_site = self.sites.of_forum(forum).and_then(|site| self.sites.forum(site, forum));
-        let entry = in_site.or_else(|| self.entry_of_former_site(forum));
-        entry.filter(|entry| entry.visitor == author).map_or(author, v1::SiteForum::holder)
-    }
-
-    fn entry_of_former_site(&self, forum: ForumKey) -> Option<&v1::SiteForum> {
-        let key = Key::new(Scope::of_forum(forum), Kind::Restoration, 0);
-        let Value::FormerSite(entry) = &self.sites.get(&key)?.value else { return None };
-        Some(entry)
-    }
-
     /// Whether an open task was sent by somebody whom a job is about.
     pub fn is_task_of(&self, job: &Entry, record: &Record) -> bool {
         let Some(author) = record.task().map(sender) else { return false };
@@ -78,7 +64,9 @@ impl HubState {
                 let scope = job.key.scope;
                 let is_in_scope =
                     scope == Scope::of_forum(forum.key) || self.sites.of_forum(forum.key) == Some(scope);
-                is_in_scope && record.id.get() <= purge.through_record && purge.users.contains(&person)
+                is_in_scope
+                    && record.id.get() <= purge.through_record
+                    && self.is_purged_in(forum.key, author, |user| purge.users.contains(&user))
             }
             _ => false,
         }

@@ -199,6 +199,7 @@ const fn of_bounds(mut bounds: &[v1::BoundValue]) -> u32 {
 
 const fn of_log_in(log_in: &v1::LogIn) -> u32 {
     match log_in {
+        _ if log_in.inherits => SAFE_DEFAULTS,
         _ if !log_in.language.is_empty() => CONVERSATIONS,
         _ if log_in.forum_id != 0 => FIRST_AUTHORS,
         _ if !log_in.name.is_empty() => ACCOUNT_NAMES,
@@ -383,7 +384,20 @@ const fn has_entry_of_circle(mut entries: &[v1::SiteEntry]) -> bool {
     false
 }
 
+const fn has_inheritance(mut entries: &[v1::SiteEntry]) -> bool {
+    while let [entry, rest @ ..] = entries {
+        if let Some(v1::site_entry::Value::Inheritance(_)) = &entry.value {
+            return true;
+        }
+        entries = rest;
+    }
+    false
+}
+
 const fn of_sites(change: &v1::ChangeSites) -> u32 {
+    if has_inheritance(change.store.as_slice()) || has_inheritance(change.remove.as_slice()) {
+        return SAFE_DEFAULTS;
+    }
     if has_entry_of_circle(change.remove.as_slice()) { CIRCLE } else { of_change(change.store.as_slice()) }
 }
 

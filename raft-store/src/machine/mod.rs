@@ -36,6 +36,7 @@ pub mod fingerprints;
 pub mod forum;
 mod forum_index;
 pub mod gap;
+pub mod heirs;
 mod hosting;
 pub mod image_counts;
 mod invariants;

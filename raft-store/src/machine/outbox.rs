@@ -214,7 +214,7 @@ impl HubState {
             || self.sites.member(site, user).is_some()
             || self.sites.contact(site, user).is_some()
             || self.sites.conversations_of(site, user).next().is_some();
-        has_taken_part && self.sites.get(&Key::of_block(site, user, author)).is_none()
+        has_taken_part && !self.sites.has_blocked(site, user, author)
     }
 }
 

@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use loop_atomjump::{Role, anonymize};
+use loop_atomjump::{Guests, Role, anonymize};
 use loop_proto::{
     ids::{ForumId, HubTime, TaskId},
     v1,
@@ -62,13 +62,15 @@ pub struct Visitor {
     pub role: Role,
     /// Whether they have shown to read the mail of their account's address.
     pub is_confirmed: bool,
+    /// The guests whose messages in that forum are theirs.
+    pub guests: Guests,
 }
 
 impl Visitor {
     /// Their session, as requests are answered for it.
     pub fn told(&self) -> loop_atomjump::Session<'_> {
         let session = loop_atomjump::Session::of(self.session.as_deref());
-        session.as_role(self.role).as_confirmed(self.is_confirmed)
+        session.as_role(self.role).as_confirmed(self.is_confirmed).as_heir_of(&self.guests)
     }
 }
 

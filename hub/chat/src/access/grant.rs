@@ -21,8 +21,11 @@ impl Grant {
         forum: Option<ForumId>,
         now: HubTime,
     ) -> (Visitor, Option<Self>) {
-        let visitor = state.visitor(session_id, None);
+        let mut visitor = state.visitor(session_id, None);
         let Some(forum) = forum.and_then(|id| state.forum(id)) else { return (visitor, None) };
+        if let Some(session) = &visitor.session {
+            visitor.guests = state.guests_in(Some(forum.key), session.user_id);
+        }
         let access =
             state.access(Principal::Session(visitor.session.as_ref().map(Arc::as_ref)), forum.key, None, now);
         (Visitor { role: access.unwrap_or(Role::ShutOut), ..visitor }, access.ok().map(|_| Self(forum.id)))

@@ -1,6 +1,7 @@
 //! Who reaches which forum. Pure: it reads the state, whose `access` is the decision, and knows no rows but those it is given.
 
 mod grant;
+pub(crate) mod logout_keys;
 pub(crate) mod logouts;
 mod names;
 mod new_forums;

@@ -59,17 +59,21 @@ pub(crate) fn recipient_of_reply(
     };
 
     let Message { author, audience, .. } = Message::from_row(row);
-    let conversation = site.zip(user).and_then(|(site, user)| state.sites().conversation(site, user, forum));
-    let is_answer = |visitor| {
+    let is_own = author.id.map(|author| state.person_in(forum, author)) == user;
+    let mut selves = user.into_iter().flat_map(|user| state.sites().with_guests(user));
+    let is_in_conversation_of = |visitor| {
         let answered = site.and_then(|site| state.sites().conversation(site, visitor, forum));
         answered.is_some_and(|one| one.message_ids.contains(&row.id))
     };
+    let is_in_own_conversation = selves.any(is_in_conversation_of);
     let recipient = match audience {
         Audience::Everybody => Some(Recipient::Everybody),
-        _ if conversation.is_some_and(|own| own.message_ids.contains(&row.id)) => Some(Recipient::Staff),
+        _ if is_in_own_conversation => Some(Recipient::Staff),
         // Whoever quotes a colleague's answer writes to the same visitor.
-        Audience::User(visitor) if author.id != user && is_answer(visitor) => Some(Recipient::User(visitor)),
-        _ if author.id != user => author.id.map(Recipient::User),
+        Audience::User(visitor) if !is_own && is_in_conversation_of(visitor) => {
+            Some(Recipient::User(visitor))
+        }
+        _ if !is_own => author.id.map(Recipient::User),
         Audience::Subscribers => Some(Recipient::Staff),
         Audience::User(other) => Some(Recipient::User(other)),
         _ => None,

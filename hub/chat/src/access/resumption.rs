@@ -41,7 +41,7 @@ impl Way {
             Self::Link => state.sites().contact(site, user).is_some_and(|contact| contact.is_confirmed),
             Self::Pass => state.sites().conversations_of(site, user).next().is_some(),
         };
-        is_open && can_resume(state, user)
+        is_open && can_resume(state, site, user)
     }
 }
 
@@ -75,8 +75,11 @@ impl Resumed {
 }
 
 /// Neither a link nor a pass must stand in for a password, or for a site's single sign-on.
-pub(crate) fn can_resume(state: &HubState, user: u32) -> bool {
-    state.accounts().of_user(user).is_none() && state.sites().of_identity(user).is_none()
+pub(crate) fn can_resume(state: &HubState, site: Scope, user: u32) -> bool {
+    let sites = state.sites();
+    // A login elsewhere leaves a guest their conversation at a desk.
+    let has_logged_in = sites.heir_of(user).is_some() && !sites.is_desk(site);
+    state.accounts().of_user(user).is_none() && sites.of_identity(user).is_none() && !has_logged_in
 }
 
 /// A browser keeps its session's id through a logout, so the key is one user's.

@@ -43,7 +43,7 @@ impl Links {
         // Behind the `#`, a token is in no server's log. Others are told how to log in.
         let way_in = match state.sites().of_identity(user) {
             Some(_) => "login=site".to_owned(),
-            None if !can_resume(state, user) => "login=account".to_owned(),
+            None if !can_resume(state, site, user) => "login=account".to_owned(),
             // Only calls that name the site are led to a resumed session.
             None if Scope::of_prefix(forum.as_bytes()).is_none() => return link,
             None => format!("resume={}", self.token(Allows::Resume(user), EmailKey(site.0), email, now)),
@@ -123,7 +123,7 @@ impl Accounts {
     fn guest_of_link(&self, state: &HubState, token: &str) -> Option<Guest> {
         let shown = Shown::read(token)?;
         let (Allows::Resume(user), site) = (shown.allows, Scope(shown.account.0)) else { return None };
-        (self.is_valid(state, &shown, user) && can_resume(state, user)).then_some(Guest {
+        (self.is_valid(state, &shown, user) && can_resume(state, site, user)).then_some(Guest {
             site,
             user,
             way: Some(Way::Link),
@@ -164,7 +164,7 @@ impl Accounts {
             return Ok(reply);
         }
 
-        if own.is_some_and(|own| own == 0 || !self.log.read(|state| can_resume(state, own))) {
+        if own.is_some_and(|own| own == 0 || !self.log.read(|state| can_resume(state, guest.site, own))) {
             // A page shows a pass by itself, and a link only when its visitor agrees.
             let heir =
                 self.log.read(|state| Heir::of(state, &visitor.session_id)).filter(|_| of_link.is_some());

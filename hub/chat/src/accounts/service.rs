@@ -24,10 +24,14 @@ use super::{
     passwords::Passwords,
     refused::Refused,
     tries::{Target, Tries},
-    visit::Visit,
+    visit::{GuestFate, Visit},
 };
 use crate::{
-    access::weak_sessions, calls::not_agreed, links::Links, settings::ChatSettings, sites::succession,
+    access::{logout_keys, logouts, weak_sessions},
+    calls::not_agreed,
+    links::Links,
+    settings::ChatSettings,
+    sites::succession,
     windows::Windows,
 };
 
@@ -62,10 +66,17 @@ impl Accounts {
     }
 
     /// Serves a call, at the latest at `deadline`. `next` is the key under which its session goes on when it gains rights.
-    pub fn answer(&self, call: ClientCall, next: String, deadline: Instant) -> BoxFuture<'_, Identified> {
+    /// `own` is the key of the browser's own session, for which routing may have put a resumed one into the call.
+    pub fn answer(
+        &self,
+        call: ClientCall,
+        own: String,
+        next: String,
+        deadline: Instant,
+    ) -> BoxFuture<'_, Identified> {
         Box::pin(async move {
             let mut visit = Visit::of(&call, next, deadline);
-            let answer = self.answer_visit(&call, &mut visit).await;
+            let answer = self.answer_visit(&call, &own, &mut visit).await;
             Identified { answer, goes_on_as_next: visit.has_gone_on }
         })
     }
@@ -107,8 +118,18 @@ impl Accounts {
         Ok(())
     }
 
-    async fn answer_visit(&self, call: &ClientCall, visit: &mut Visit) -> Result<Answer, CallError> {
+    async fn answer_visit(
+        &self,
+        call: &ClientCall,
+        own: &str,
+        visit: &mut Visit,
+    ) -> Result<Answer, CallError> {
         self.arrive(call, visit).await?;
+        if call.request.endpoint() == Endpoint::Logout
+            && let Some(key) = call.params.text("key")
+        {
+            return self.log_out_by_key(&key).await;
+        }
         if visit.session_id.is_empty() {
             return Ok(Outcome::Failure.answer());
         }
@@ -117,7 +138,15 @@ impl Accounts {
                 succession::log_out(&self.log, &visit.session_id).await?;
                 Ok(Answer::empty())
             }
-            Endpoint::Session => Ok(self.standing(visit).await?.answer()),
+            Endpoint::Session => {
+                let mut standing = self.standing(visit).await?;
+                self.log.read(|state| {
+                    standing.has_ended = logouts::has_ended(state, &visit.session_id);
+                    let key = standing.user.and_then(|_| logout_keys::make(state, own));
+                    standing.logout_key = key.unwrap_or_default();
+                });
+                Ok(standing.answer())
+            }
             _ => match Asked::read(&call.params) {
                 Asked::Usercode => self.usercode(visit).await,
                 Asked::Subscribe(password) => self.subscribe(visit, &password).await,
@@ -125,6 +154,18 @@ impl Accounts {
                 Asked::Options(options) => Ok(self.options(visit, &options).await?.answer_to(&options)),
             },
         }
+    }
+
+    /// Ends the session that a logout key names. It succeeds also if that session has ended already.
+    async fn log_out_by_key(&self, key: &str) -> Result<Answer, CallError> {
+        let Some(named) = self.log.read(|state| logout_keys::read(state, key)) else {
+            let why = "this is no logout key of this server: the route `session` gives one";
+            return Ok(Answer { status: 400, ..options::say(why) });
+        };
+        if !self.log.read(|state| named.is_reused(state)) {
+            succession::log_out(&self.log, named.session_id).await?;
+        }
+        Ok(Answer::empty())
     }
 
     /// A password that nobody knows yet, and what it is compared with.
@@ -180,6 +221,10 @@ impl Accounts {
         let outcome = self.log_in(visit, options).await?;
         if !matches!(outcome, Outcome::LoggedIn { .. } | Outcome::NewUser(_)) {
             return Ok(outcome);
+        }
+        if visit.guest == GuestFate::Leave && !options.forum_password.is_empty() {
+            // The permission has ended with the guest's session.
+            self.open_forum(visit, &options.forum_password).await?;
         }
         let is_renamed = match self.forum_to_change(visit, options).await? {
             Some(forum) => self.settle(visit, forum, options).await?,
@@ -281,14 +326,14 @@ impl Accounts {
             email: address.to_owned(),
             password,
             opens,
+            inherits: visit.guest == GuestFate::TakeAlong && all_know(level::SAFE_DEFAULTS),
             next_session_id: visit.next.clone().unwrap_or_default(),
             forum_id: visit.forum.filter(|_| all_know(level::FIRST_AUTHORS)).map_or(0, ForumId::get),
             name: name.cloned().unwrap_or_default(),
             language: if all_know(level::CONVERSATIONS) { visit.language.into() } else { String::new() },
         };
         // The login ends the guest's session, so their conversations go first, unless the account is yet to be made.
-        let mut guests = succession::guests_of(&self.log, &visit.session_id).await;
-        guests.retain(|guest| visit.desks.include(guest.site));
+        let guests = self.part_from_guests(visit).await?;
         succession::to_account(&self.log, &guests, address, visit.deadline).await?;
         let v1::SessionUser { user_id: user } = self.propose(log_in, visit.deadline).await?;
         visit.go_on();
@@ -299,6 +344,19 @@ impl Accounts {
         }
         self.tries.forgive(target, visit.from);
         Ok(Outcome::LoggedIn { user, reload: false })
+    }
+
+    /// Returns the guests whose conversations at desks a login takes along. If it leaves its guest, it ends that session instead.
+    async fn part_from_guests(&self, visit: &Visit) -> Result<Vec<succession::Guest>, CallError> {
+        if visit.guest == GuestFate::Leave {
+            if self.log.read(|state| account_user(state, &visit.session_id)).is_none() {
+                succession::log_out(&self.log, &visit.session_id).await?;
+            }
+            return Ok(Vec::new());
+        }
+        let mut guests = succession::guests_of(&self.log, &visit.session_id).await;
+        guests.retain(|guest| visit.desks.include(guest.site));
+        Ok(guests)
     }
 
     /// For whoever has just given the old one, which was compared with this. All sessions of the account end; who asks is logged in
@@ -559,6 +617,9 @@ impl Accounts {
             is_assisted,
             may_assist: role == Role::Owner && may_choose,
             is_read_only: false,
+            guests: visitor.guests.ids().to_vec(),
+            has_ended: false,
+            logout_key: String::new(),
         };
         if forum.is_none() {
             return Ok(standing);

@@ -21,10 +21,33 @@ pub(super) struct Visit {
     pub language: &'static str,
     /// Where it is; `None`: in no forum that somebody has opened.
     pub forum: Option<ForumId>,
+    /// What a login does with the session's guest.
+    pub guest: GuestFate,
     /// At which desks a login takes a guest's conversation along.
     pub desks: Desks,
     /// Nobody waits for an answer after that.
     pub deadline: Instant,
+}
+
+/// What a login does with the guest who has used its session.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum GuestFate {
+    /// What the guest has written becomes the account's.
+    TakeAlong,
+    /// The client has said that the guest is somebody else. Not even a new account gets anything of them.
+    Leave,
+    /// The session is weak, so several people may be its guest. An existing account inherits nothing.
+    Unproven,
+}
+
+impl GuestFate {
+    fn of(call: &ClientCall) -> Self {
+        match call.params.non_empty("leave_guest") {
+            Some(value) if value != b"0" && value != b"false" => Self::Leave,
+            _ if call.has_weak_session() => Self::Unproven,
+            _ => Self::TakeAlong,
+        }
+    }
 }
 
 /// A browser may be shared, and only a desk's own chat asks whose its conversation is. A program has a session for each person.
@@ -36,10 +59,7 @@ pub(super) enum Desks {
 
 impl Desks {
     fn of(call: &ClientCall) -> Self {
-        match call.forum_name() {
-            None if !call.params.has("leave_guest") => Self::All,
-            name => Self::Only(name.and_then(Scope::of_prefix)),
-        }
+        call.forum_name().map_or(Self::All, |name| Self::Only(Scope::of_prefix(name)))
     }
 
     pub fn include(self, desk: Scope) -> bool {
@@ -63,6 +83,7 @@ impl Visit {
             from,
             language,
             forum: None,
+            guest: GuestFate::of(call),
             desks,
             deadline,
         }

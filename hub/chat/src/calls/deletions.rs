@@ -5,6 +5,7 @@ use loop_hub_gateway::{CallError, MessageError, write::Write};
 use loop_proto::{
     ids::{ForumId, MessageId},
     sites::Scope,
+    v1,
 };
 use loop_raft_store::machine::HubState;
 use tokio::time::Instant;
@@ -37,11 +38,34 @@ impl Calls {
         } else {
             let user = self.log.read(|state| state.user_of(session_id));
             let row = self.visible_row(Reader::of(write), id, deadline).await?;
-            if user.is_none() || Message::from_row(&row).author.id != user {
+            if user.is_none() || self.person_behind(write, &row) != user {
                 return Err(MessageError::NotAuthor);
             }
         }
         Ok(self.remove(write, deadline).await?)
+    }
+
+    /// Returns whose a message in the write's forum is.
+    fn person_behind(&self, write: &Write, row: &v1::MessageStored) -> Option<u32> {
+        let author = Message::from_row(row).author.id?;
+        Some(self.log.read(|state| state.person_in(write.forum.key, author)))
+    }
+
+    /// Returns whether the client has inherited this message from a guest. Peers know no heirs, so the hub must vouch for the deletion.
+    pub(super) async fn is_inherited(
+        &self,
+        write: &Write,
+        id: MessageId,
+        deadline: Instant,
+    ) -> Result<bool, CallError> {
+        let heir = self.log.read(|state| {
+            let user = state.user_of(&write.client.session_id)?;
+            (!state.guests_in(Some(write.forum.key), user).ids().is_empty()).then_some(user)
+        });
+        let Some((heir, forum)) = heir.zip(self.target_of(write)) else { return Ok(false) };
+        let row = self.windows.row(Grant::of_hub(forum), id.get(), deadline).await?;
+        Ok(row
+            .is_some_and(|row| row.author_id != Some(heir) && self.person_behind(write, &row) == Some(heir)))
     }
 
     /// A peer deletes for the author whom its copy names, so that row must not be refuted. In a gap, the log decides by itself.

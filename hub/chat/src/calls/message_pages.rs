@@ -56,7 +56,7 @@ impl Calls {
             let listing = self.listing(call, deadline).await?;
             if let (Some(forum), Span::Newest) = (listing.forum, span) {
                 let join = |viewer: Viewer<'_>, window: &ForumWindow, view: &HubView<'_>| {
-                    self.newest_json(&listing, &newest_rows(viewer, window, limit)?, limit, view)
+                    self.newest_json(&listing, &newest_rows(&viewer, window, limit)?, limit, view)
                 };
                 let json = self.in_window(&listing, limit, deadline, join).await?;
                 if let Some(json) = json.filter(|_| !self.windows.lacks_rows(forum)) {
@@ -92,7 +92,7 @@ impl Calls {
             return Ok(v1::MessagePage { cursor: listing.cursor, ..Default::default() });
         };
         let newest = |viewer: Viewer<'_>, window: &ForumWindow, _: &HubView<'_>| {
-            self.newest_page(call, &newest_rows(viewer, window, limit)?, limit)
+            self.newest_page(call, &newest_rows(&viewer, window, limit)?, limit)
         };
         let cached = match span {
             Span::Newest => self.in_window(&listing, limit, deadline, newest).await?,
@@ -253,7 +253,7 @@ fn is_typing(row: &v1::MessageStored) -> bool {
 
 /// Returns the newest `limit` messages that a reader may see, and the next one. Returns `None` if that needs rows below the window.
 fn newest_rows<'a>(
-    viewer: Viewer<'_>,
+    viewer: &Viewer<'_>,
     window: &'a ForumWindow,
     limit: usize,
 ) -> Option<Vec<&'a v1::MessageStored>> {

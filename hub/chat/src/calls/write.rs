@@ -117,6 +117,7 @@ impl Calls {
         }
         if let Action::Delete(id) = write.action {
             Box::pin(self.check_deletable(write, id, deadline)).await?;
+            write.is_by_heir = Box::pin(self.is_inherited(write, id, deadline)).await?;
         }
 
         // AtomJump's page sends the first letters with a public notice, and the message may yet become private.
@@ -299,7 +300,8 @@ impl Calls {
     ) -> Encoded {
         let (mut request, params) = write.encode();
         request.text_rules = text_rules;
-        request.moderates = self.acts_as_moderator(forum, write);
+        request.moderates =
+            write.is_by_heir && !write.client.is_foreign || self.acts_as_moderator(forum, write);
         Encoded {
             id: write.request_id,
             forum,

@@ -79,7 +79,8 @@ impl Removal<'_> {
         match self {
             Self::User { user, keeps_messages } => user == author && !keeps_messages,
             Self::Messages { users, .. } => {
-                users.contains(&forum.map_or(author, |forum| state.person_in(forum, author)))
+                let is_named = |user| users.contains(&user);
+                forum.map_or_else(|| is_named(author), |forum| state.is_purged_in(forum, author, is_named))
             }
             Self::Expired { before_s, .. } => forum.is_some_and(|forum| at_s < before_s(state, forum)),
             Self::Account { .. }
@@ -110,16 +111,24 @@ impl Fate {
 pub(crate) fn fate(state: &HubState, entry: &Entry, removal: Removal<'_>) -> Fate {
     let own = fate_for_one(state, entry, removal);
     let Removal::User { user, keeps_messages } = removal else { return own };
-    // A conversation goes by whose it is now.
-    if own != Fate::Keep || entry.key.kind == Kind::Conversation {
+    if own != Fate::Keep {
         return own;
     }
-    let guests = state.sites().inherited(user).filter(|&(site, forum, guest)| {
-        site == entry.key.scope && is_handed_over(state, entry, forum, guest)
+    // At a desk, a conversation goes by whose it is now.
+    let at_desk = state.sites().inherited(user).filter(|&(site, forum, guest)| {
+        site == entry.key.scope
+            && entry.key.kind != Kind::Conversation
+            && is_handed_over(state, entry, forum, guest)
     });
-    let mut fates =
-        guests.map(|(.., user)| fate_for_one(state, entry, Removal::User { user, keeps_messages }));
+    let guests = at_desk.map(|(.., guest)| guest).chain(guests_outside_desks(state, entry, user));
+    let mut fates = guests.map(|user| fate_for_one(state, entry, Removal::User { user, keeps_messages }));
     fates.find(|fate| *fate != Fate::Keep).unwrap_or(Fate::Keep)
+}
+
+/// Returns the guests that a user was wherever this entry is, unless it is at a desk.
+pub(crate) fn guests_outside_desks(state: &HubState, entry: &Entry, user: u32) -> impl Iterator<Item = u32> {
+    let scope = entry.key.scope;
+    state.sites().with_guests(user).skip(1).filter(move |_| !state.sites().is_desk(scope))
 }
 
 /// Whether an entry belongs to the conversation that a guest has handed over in `forum`, and not to a later one of theirs.
@@ -200,6 +209,7 @@ fn fate_for_one(state: &HubState, entry: &Entry, removal: Removal<'_>) -> Fate {
         | Value::Scrub(_)
         | Value::DeletedFile(_)
         | Value::FormerSite(_)
+        | Value::Inheritance(_)
         | Value::LinkKey(_)
         | Value::Archive(_)
         | Value::Restoration(_) => Fate::Keep,
@@ -246,7 +256,8 @@ fn reader(entry: &Entry) -> Option<u32> {
 
 /// A ban stays, or it could be lifted in this way. A keyed hash recognises the person when they come back.
 fn of_ban(state: &HubState, scope: Scope, ban: &v1::SiteBan, removal: Removal<'_>) -> Fate {
-    if removal.without_account() != Some(ban.user_id) {
+    let person = state.sites().person(ban.user_id);
+    if removal.without_account().is_none_or(|user| user != ban.user_id && user != person) {
         return Fate::Keep;
     }
     let name = if removal.erased().is_some() { String::new() } else { ban.name.clone() };
@@ -261,7 +272,10 @@ fn of_ban(state: &HubState, scope: Scope, ban: &v1::SiteBan, removal: Removal<'_
 pub(crate) fn banned_identity(state: &HubState, scope: Scope, user: u32) -> u64 {
     match state.sites().get(&Key::new(scope, Kind::Ban, user.into())).map(|entry| &entry.value) {
         Some(Value::Ban(ban)) if ban.identity != 0 => ban.identity,
-        _ => state.identity_hash(scope, user).filter(|_| state.level() >= level::INVENTORY).unwrap_or(0),
+        _ => state
+            .identity_hash(scope, state.sites().person(user))
+            .filter(|_| state.level() >= level::INVENTORY)
+            .unwrap_or(0),
     }
 }
 
@@ -365,6 +379,7 @@ pub(crate) fn describe(state: &HubState, entry: &Entry, user: u32) -> Option<(&'
         | Value::Scrub(_)
         | Value::DeletedFile(_)
         | Value::FormerSite(_)
+        | Value::Inheritance(_)
         | Value::LinkKey(_)
         | Value::Archive(_)
         | Value::DeviceInvitation(_)

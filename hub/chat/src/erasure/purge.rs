@@ -126,7 +126,8 @@ async fn purge_rows(
     left: &mut Left,
 ) -> Result<(), DeletionError> {
     let robots = loop_atomjump::fake_ip(b"");
-    let is_purged = |user: u32| purge.users.contains(&calls.log.read(|state| state.person_in(key, user)));
+    let is_named = |user: u32| purge.users.contains(&user);
+    let is_purged = |user: u32| calls.log.read(|state| state.is_purged_in(key, user, is_named));
     let (own, others): (Vec<_>, Vec<_>) = all.into_iter().partition(|row| {
         // Imported messages may have no author either, and are no robot's.
         let author = row.author_id.filter(|user| *user != 0).or((row.author_address == robots).then_some(0));

@@ -50,36 +50,44 @@ pub(crate) fn check(state: &HubState, user: u32) -> Result<(), SiteError> {
 }
 
 /// A forum in which a user may have written.
-#[derive(Clone, Copy)]
 pub(crate) struct Written {
     pub forum: ForumId,
     pub key: ForumKey,
     /// All their messages have higher ids.
     pub after: u32,
-    /// The guest whose conversation it was. In this forum only, that user is the same person.
-    pub guest: Option<u32>,
-    /// They were that guest, and have an heir.
+    /// The guests whose messages in this forum they have inherited.
+    pub guests: Vec<u32>,
+    /// They were a guest there, and have an heir.
     pub is_handed_over: bool,
 }
 
 /// All such forums, by id.
 pub(crate) async fn written_in(calls: &Calls, user: u32) -> Vec<Written> {
-    let mut all = BTreeMap::new();
-    for portion in calls.log.read(|state| state.authors().clone()).forums_of(user).chunks(PORTION) {
-        calls.log.read(|state| {
-            for &(forum, after) in portion {
-                let Some(key) = state.forum(forum).map(|forum| forum.key) else { continue };
-                let entry = state.sites().of_forum(key).and_then(|site| state.sites().forum(site, key));
-                let is_handed_over = entry.is_some_and(|entry| entry.visitor == user && entry.heir != 0);
-                all.insert(forum, Written { forum, key, after, guest: None, is_handed_over });
-            }
-        });
-        yield_now().await;
+    let mut all: BTreeMap<ForumId, Written> = BTreeMap::new();
+    let (authors, selves) =
+        calls.log.read(|state| (state.authors().clone(), Vec::from_iter(state.sites().with_guests(user))));
+    for author in selves {
+        for portion in authors.forums_of(author).chunks(PORTION) {
+            calls.log.read(|state| {
+                for &(forum, after) in portion {
+                    let Some(key) = state.forum(forum).map(|forum| forum.key) else { continue };
+                    let is_handed_over = state.person_in(key, author) != user;
+                    if author != user && is_handed_over {
+                        continue;
+                    }
+                    let empty = Written { forum, key, after, guests: Vec::new(), is_handed_over };
+                    let written = all.entry(forum).or_insert(empty);
+                    written.after = written.after.min(after);
+                    written.guests.extend((author != user).then_some(author));
+                }
+            });
+            yield_now().await;
+        }
     }
     calls.log.read(|state| {
         for (_, key, guest) in state.sites().inherited(user) {
             let Some(forum) = state.forum_by_key(key) else { continue };
-            all.insert(forum, Written { forum, key, after: 0, guest: Some(guest), is_handed_over: false });
+            all.insert(forum, Written { forum, key, after: 0, guests: vec![guest], is_handed_over: false });
         }
     });
     all.into_values().collect()
@@ -121,10 +129,37 @@ pub(crate) async fn run(
     // Only now are all the messages deleted that held replies may answer.
     catch_up(calls).await?;
     sweep::entries(&calls.log, Removal::Quotes(None)).await?;
+    end_inheritances(calls, *job).await?;
     let remove = vec![entry.to_wire()];
     let finish = v1::ChangeSites { scope: Scope::GROUP.to_bytes(), remove, ..Default::default() };
     propose(calls, Body::ChangeSites(finish)).await?;
     Ok(catch_up(calls).await?)
+}
+
+/// Removes what connects a user with their guests, or with their heir. The earlier steps of an erasure need that connection.
+///
+/// A guest who was nobody else gets an erasure of their own. Its tombstone keeps a backup from bringing back their name and address.
+async fn end_inheritances(calls: &Calls, job: v1::UserErasure) -> Result<(), ProposeError> {
+    let user = job.user_id;
+    let selves = calls.log.read(|state| Vec::from_iter(state.sites().with_guests(user)));
+    for guest in selves {
+        let change = calls.log.read(|state| {
+            let heir = state.sites().heir_of(guest)?;
+            let inheritance = Entry::of(Scope::GROUP, Value::Inheritance(v1::Inheritance { guest, heir }));
+            let erasure = Entry::of(Scope::GROUP, Value::Erasure(v1::UserErasure { user_id: guest, ..job }));
+            let store = (heir == user && is_absorbed(state, guest, user)).then(|| erasure.to_wire());
+            Some(v1::ChangeSites {
+                scope: Scope::GROUP.to_bytes(),
+                store: Vec::from_iter(store),
+                remove: vec![inheritance.to_wire()],
+                expected_version: 0,
+            })
+        });
+        if let Some(change) = change {
+            propose(calls, Body::ChangeSites(change)).await?;
+        }
+    }
+    Ok(())
 }
 
 async fn propose(calls: &Calls, command: Body) -> Result<(), ProposeError> {
@@ -133,7 +168,7 @@ async fn propose(calls: &Calls, command: Body) -> Result<(), ProposeError> {
 
 /// Whether a guest has written nothing but what this heir has taken over.
 pub(crate) fn is_absorbed(state: &HubState, guest: u32, heir: u32) -> bool {
-    let is_inherited = |key| state.sites().inherited(heir).any(|(_, forum, _)| forum == key);
+    let is_inherited = |key| state.person_in(key, guest) == heir;
     let written = state.authors().forums_of(guest).into_iter().map(|(forum, _)| forum);
     let waiting = state.open_tasks().filter(|record| record.task().map(sender) == Some(guest));
     let forums = written.chain(waiting.filter_map(|record| record.forum));
@@ -142,8 +177,9 @@ pub(crate) fn is_absorbed(state: &HubState, guest: u32, heir: u32) -> bool {
 
 /// The guests that a user was, as far as these are nobody else.
 fn absorbed_guests(state: &HubState, user: u32) -> BTreeSet<u32> {
-    let guests = state.sites().inherited(user).map(|(.., guest)| guest);
-    guests
+    let at_desks = state.sites().inherited(user).map(|(.., guest)| guest);
+    at_desks
+        .chain(state.sites().with_guests(user).skip(1))
         .filter(|guest| state.accounts().of_user(*guest).is_none() && is_absorbed(state, *guest, user))
         .collect()
 }
@@ -174,11 +210,11 @@ pub(crate) async fn count_messages(calls: &Calls, report: &mut v1::ErasureReport
     });
 
     let mut is_exact = true;
-    for Written { forum, after, guest, .. } in written_in(calls, user_id).await {
+    for Written { forum, after, guests, .. } in written_in(calls, user_id).await {
         let mut walk = calls.walk(Grant::of_hub(forum), after);
         while let Ok(Some(rows)) = walk.next().await {
             let authors = rows.iter().filter_map(|row| row.author_id);
-            authors.filter(|author| *author == user_id || Some(*author) == guest).for_each(|_| count(forum));
+            authors.filter(|author| *author == user_id || guests.contains(author)).for_each(|_| count(forum));
         }
         is_exact &= walk.is_over();
     }
@@ -321,7 +357,7 @@ async fn erase_row(calls: &Calls, user: u32) -> Result<(), ProposeError> {
 }
 
 async fn erase_written(calls: &Calls, job: v1::UserErasure, one: Written) -> Result<ForumKey, DeletionError> {
-    if let Some(user_id) = one.guest {
+    for user_id in one.guests {
         erase_from_forum(calls, v1::UserErasure { user_id, ..job }, one.key, one.forum, one.after).await?;
     }
     erase_from_forum(calls, job, one.key, one.forum, one.after).await

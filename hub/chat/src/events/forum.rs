@@ -26,7 +26,10 @@ use tokio::{
     time::{Instant, Sleep, sleep, sleep_until},
 };
 
-use super::follow::{Batch, Follower, HEARTBEAT_EVERY, REPLAYED_MAX, Wake, follow};
+use super::{
+    follow::{Batch, Follower, HEARTBEAT_EVERY, REPLAYED_MAX, Wake, follow},
+    same_user::SameUser,
+};
 use crate::{
     access::Grant,
     calls::{Calls, Origin, decoded},
@@ -134,6 +137,7 @@ impl Calls {
         Box::pin(async move {
             let key = call.forum.ok_or(MessageError::NotFound("forum must name a forum"))?;
             self.log.fresh(deadline).await.map_err(CallError::from)?;
+            let same_user = SameUser::new(&self.log, &call.request.session_id);
             let mut follower = ForumFollower::new(self, key, call, cursor);
             let mut first = follower.look(deadline).await?;
             follower.status_change(true);
@@ -144,7 +148,8 @@ impl Calls {
                 seat.shows(true);
                 People { seat, changes, told: 0 }
             });
-            Ok(stream::iter([Ok(first)]).chain(follow(follower)).boxed())
+            let events = stream::iter([Ok(first)]).chain(follow(follower)).boxed();
+            Ok(same_user.guard(events).boxed())
         })
     }
 }

@@ -4,5 +4,6 @@ mod bookmarks;
 mod conversations;
 mod follow;
 mod forum;
+mod same_user;
 mod site;
 mod watch;

@@ -31,6 +31,7 @@ use tokio::time::Instant;
 use super::{
     conversations::{Written, missed, recent_first},
     follow::{Batch, Follower, REPLAYED_MAX, Wake, follow},
+    same_user::SameUser,
 };
 use crate::{
     calls::Calls,
@@ -94,6 +95,7 @@ impl Calls {
             let place = self.watchers.enter(key_of_site(site));
             place.shared().scope = Some(site);
             self.log.fresh(deadline).await.map_err(CallError::from)?;
+            let same_user = SameUser::new(&self.log, &session_id);
             let group_id = self.log.group_id();
             let now = EventCursor::new(self.log.read(HubState::newest), None, group_id);
             let is_valid = |cursor: EventCursor| {
@@ -143,7 +145,8 @@ impl Calls {
             let mut first = follower.look(deadline).await?;
             first.push(follower.heartbeat());
             let following = follow(Box::new(follower)).filter_map(|batch| ready(batch.ok().map(Ok)));
-            Ok(stream::iter([Ok(first)]).chain(following).boxed())
+            let events = stream::iter([Ok(first)]).chain(following).boxed();
+            Ok(same_user.guard(events).boxed())
         })
     }
 }
@@ -321,11 +324,13 @@ impl SiteFollower {
         mut people: BTreeMap<ForumId, People>,
     ) -> Option<Vec<v1::ForumEvent>> {
         let (address, mut events) = (fake_ip(self.session_id.as_bytes()), Vec::new());
-        let viewer = Viewer { user: state.user_of(&self.session_id), ip: &address, group: None };
+        let user = state.user_of(&self.session_id);
         for (forum, records) in self.records(state)? {
             let (key, mut journal) =
                 (state.forum(forum)?.key, Journal::replayed(self.record, records.into_iter()));
             journal.update(state, (self.group_id, key), || people.remove(&forum).unwrap_or_default());
+            let guests = user.map(|user| state.guests_in(Some(key), user)).unwrap_or_default();
+            let viewer = Viewer { guests, ..Viewer::new(user, &address) };
             let named = |one: Arc<SharedEvent>| v1::ForumEvent {
                 forum: self.name_of(state, key),
                 cursor: None,

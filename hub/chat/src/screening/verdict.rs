@@ -82,11 +82,12 @@ pub(crate) fn screen_revision(
         Revision::React { .. } => return Ok(()),
     };
     let Some(row) = row else { return Ok(()) };
-    let other = [row.author_id, row.whisper_to_id].into_iter().flatten().find(|reader| *reader != user);
+    let readers = [row.author_id, row.whisper_to_id].into_iter().flatten();
+    let other = readers.map(|reader| state.person_in(write.forum.key, reader)).find(|reader| *reader != user);
     let audience = match other {
         _ if state.sites().is_desk(scope) => Audience::Staff,
         _ if !Message::from_row(row).is_private() => Audience::Everybody,
-        Some(other) if exists(Key::of_block(scope, other, user)) => Audience::Unwilling,
+        Some(other) if state.sites().has_blocked(scope, other, user) => Audience::Unwilling,
         Some(other) if state.user_role(scope, other) > SiteRole::Visitor => Audience::Staff,
         _ => Audience::Visitor,
     };

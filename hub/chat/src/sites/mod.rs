@@ -15,7 +15,7 @@ mod ownership;
 mod personal_data;
 mod push;
 mod receipts;
-mod resumed_search;
+pub(crate) mod resumed_search;
 mod retention;
 mod search;
 mod service;

@@ -108,7 +108,10 @@ async fn entries(cx: &Context<'_>, user: u32) -> Vec<v1::PersonalRecord> {
             let mut end = None;
             for entry in state.sites().after(after).take(PORTION) {
                 end = Some(entry.key);
-                let Some((kind, text)) = inventory::describe(state, entry, user) else { continue };
+                let mut selves =
+                    [user].into_iter().chain(inventory::guests_outside_desks(state, entry, user));
+                let described = selves.find_map(|user| inventory::describe(state, entry, user));
+                let Some((kind, text)) = described else { continue };
                 let site = state
                     .sites()
                     .site(entry.key.scope)
@@ -140,7 +143,7 @@ async fn add_forums(
     let listed = users::written_in(cx.calls, user).await;
     // What a guest has handed over is their heir's, and no longer for whoever has their session.
     let is_theirs = |one: &Written| one.forum.get() >= from.forum_id && !one.is_handed_over;
-    for Written { forum, key, after: first, guest, .. } in listed.into_iter().filter(is_theirs) {
+    for Written { forum, key, after: first, guests, .. } in listed.into_iter().filter(is_theirs) {
         let after = if forum.get() == from.forum_id { from.after_message_id.max(first) } else { first };
         let mut walk = cx.calls.walk(Grant::of_hub(forum), after).for_client(client, cx.deadline);
         let (row, subscribers) = cx.calls.windows.head(forum, cx.deadline).await?;
@@ -153,7 +156,7 @@ async fn add_forums(
         while !walk.is_over() && (pages == 0 || pages < PART_PAGES && Instant::now() < until) {
             let mut own = Vec::new();
             for row in walk.next().await?.into_iter().flatten() {
-                for user in guest.into_iter().chain([user]) {
+                for user in guests.iter().copied().chain([user]) {
                     add_reactions(&mut part, &row, user);
                     if row.author_id == Some(user) && row.status() == v1::MessageStatus::Final {
                         own.push(v1::MessageStored::clone(&row));

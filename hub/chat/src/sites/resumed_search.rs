@@ -13,7 +13,7 @@ use crate::access::Resumed;
 const SITES_AT_ONCE: usize = 32;
 
 /// Returns the site and the key of each resumed session in any site.
-pub(super) async fn in_all_sites(log: &AgreedLog, session_id: &str) -> Vec<(Scope, String)> {
+pub(crate) async fn in_all_sites(log: &AgreedLog, session_id: &str) -> Vec<(Scope, String)> {
     search(log, log.read(|state| state.sites().all().collect()), session_id).await
 }
 

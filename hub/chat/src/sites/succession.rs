@@ -1,7 +1,7 @@
 //! Passes a guest's conversation at a desk to the account or the user of single sign-on that they turn out to be: their *heir*.
 //!
 //! The conversation keeps its id and its forum, and its messages their author. The forum's entry names the heir, who from then on is the
-//! only visitor who enters it.
+//! only visitor who enters it. Outside desks, the login itself names the heir, as `loop_raft_store::machine::heirs` describes.
 
 use std::collections::BTreeSet;
 
@@ -54,7 +54,8 @@ pub(super) fn guests_at(state: &HubState, site: Scope, session_id: &str) -> impl
     let resumed =
         Resumed::of(state, site, session_id).map(|one| Guest { site, user: one.user, way: Some(one.way) });
     own.into_iter().chain(resumed).filter(move |guest| {
-        can_resume(state, guest.user) && state.sites().conversations_of(site, guest.user).next().is_some()
+        can_resume(state, site, guest.user)
+            && state.sites().conversations_of(site, guest.user).next().is_some()
     })
 }
 

@@ -53,12 +53,6 @@ pub(super) fn standing(
     state.check_standing(cx.session_id(), &sender, cx.now)
 }
 
-fn blocks(state: &HubState, scope: Scope, user: u32) -> impl Iterator<Item = u32> {
-    let entries = state.sites().between(Key::of_block(scope, user, 0), Key::of_block(scope, user, u32::MAX));
-    entries
-        .filter_map(|entry| if let Value::Block(block) = &entry.value { Some(block.blocked) } else { None })
-}
-
 /// The site of a forum, and a reader's status there.
 pub(crate) fn status_of(
     calls: &Calls,
@@ -108,7 +102,8 @@ pub(super) fn status(cx: &Context<'_>) -> Reply {
             (status.site, status.slow_mode_s) = (scope.site_id(), settings.slow_mode_s);
             status.has_origins = !settings.origins.is_empty();
             status.mail = Some(cx.mail_status(state, scope, user));
-            status.has_conversation = user.is_some_and(|user| sites.conversation(scope, user, key).is_some());
+            let mut selves = user.into_iter().flat_map(|user| sites.with_guests(user));
+            status.has_conversation = selves.any(|user| sites.conversation(scope, user, key).is_some());
             status.desk = site.filter(|site| site.desk).map(|site| desk_status(cx, state, (scope, site), key));
         }
         if access.is_ok() {
@@ -123,9 +118,9 @@ pub(super) fn status(cx: &Context<'_>) -> Reply {
         if let Some(own) = status.staff.iter_mut().find(|member| member.user_id == user) {
             own.name = staff_name(state, scope, user).cloned().unwrap_or_default();
         }
-        status.blocked = blocks(state, scope, user).collect();
+        status.blocked = sites.blocks_of(scope, user).map(|block| block.blocked).collect();
         status.signed_in = sites.of_identity(user) == Some(scope);
-        let is_own = |entry: &&std::sync::Arc<Entry>| matches!(&entry.value, Value::Held(held) if held.user_id == user && held.forum == cx.call.request.forum);
+        let is_own = |entry: &&std::sync::Arc<Entry>| matches!(&entry.value, Value::Held(held) if sites.person(held.user_id) == sites.person(user) && held.forum == cx.call.request.forum);
         status.held = sites.at_address(scope, Kind::Held, address(cx, state, scope)).filter(is_own).count() as u32;
     });
     Ok(v1::SiteReply { status: Some(status), ..Default::default() })
@@ -168,7 +163,7 @@ pub(super) async fn report(cx: &Context<'_>, asked: v1::ReportMessage) -> Reply 
     if asked.reason.chars().count() > REASON_CHARS_MAX {
         return Err(SiteError::Invalid(format!("a reason has at most {REASON_CHARS_MAX} characters")));
     }
-    let (standing, (_, grant)) = cx.read(|state| {
+    let (standing, (visitor, grant)) = cx.read(|state| {
         let forum = state.sites().forum(scope, key).and(state.forum_by_key(key));
         (standing(cx, state, scope, true), Grant::of_session(state, cx.session_id(), forum, cx.now))
     });
@@ -177,7 +172,8 @@ pub(super) async fn report(cx: &Context<'_>, asked: v1::ReportMessage) -> Reply 
     }
     // Moderators read what is reported, so it must be a message that the caller can read.
     let row = cx.calls.windows.row(grant.ok_or(NO_MESSAGE)?, asked.message_id, cx.deadline).await?;
-    let viewer = Viewer { user: cx.user(), ip: &fake_ip(cx.session_id().as_bytes()), group: None };
+    let address = fake_ip(cx.session_id().as_bytes());
+    let viewer = Viewer { guests: visitor.guests, ..Viewer::new(cx.user(), &address) };
     let row = row
         .filter(|row| row.active && row.status() == v1::MessageStatus::Final && viewer.sees(row))
         .ok_or(NO_MESSAGE)?;
@@ -229,10 +225,15 @@ pub(super) async fn block(cx: &Context<'_>, asked: v1::BlockUser) -> Reply {
         cx.user().ok_or(SiteError::Forbidden("nobody can write to you privately before you have written"))?;
     let entry = Entry::of(scope, Value::Block(v1::SiteBlock { blocker, blocked: asked.user_id }));
     if asked.remove {
-        cx.change(scope, 0, [], vec![entry.to_wire()]).await?;
+        // The caller may have made the block as a guest.
+        let remove = cx.read(|state| {
+            let own = state.sites().blocks_of(scope, blocker).filter(|block| block.blocked == asked.user_id);
+            own.map(|block| Entry::of(scope, Value::Block(block)).to_wire()).collect()
+        });
+        cx.change(scope, 0, [], remove).await?;
     } else if SiteRole::of(&site, asked.user_id) > SiteRole::Visitor {
         return Err(SiteError::Forbidden("owners and moderators cannot be blocked"));
-    } else if cx.read(|state| blocks(state, scope, blocker).count()) >= BLOCKS_MAX {
+    } else if cx.read(|state| state.sites().blocks_of(scope, blocker).count()) >= BLOCKS_MAX {
         return Err(SiteError::Conflict(format!("you can block at most {BLOCKS_MAX} people")));
     } else {
         cx.read(|state| check_blocker(cx, state, scope, blocker))?;

@@ -387,7 +387,7 @@ mod tests {
     }
 
     fn shown(slot: &Slot) -> Vec<u32> {
-        let viewer = loop_atomjump::Viewer { user: None, ip: "", group: None };
+        let viewer = loop_atomjump::Viewer::new(None, "");
         let mut ids = Vec::new();
         slot.read(|window| window.newest(&viewer, false, 100, &mut |row| ids.push(row.message.id))).unwrap();
         ids

@@ -174,7 +174,7 @@ mod tests {
         *,
     };
 
-    const READER: Viewer<'static> = Viewer { user: Some(1), ip: "192.1.1.1", group: None };
+    const READER: Viewer<'static> = Viewer::new(Some(1), "192.1.1.1");
     const PAGE: usize = 4;
     const WINDOW: usize = 5;
 

@@ -85,6 +85,11 @@ impl Arguments {
         Ok(())
     }
 
+    /// Returns the forum that the request is about, if it names exactly one.
+    pub fn forum(&self) -> Option<&str> {
+        self.0.get("forum")?.as_str().filter(|forum| !forum.is_empty())
+    }
+
     /// The request of a handler.
     pub fn typed<T: DeserializeOwned>(self) -> Result<T, Status> {
         serde_path_to_error::deserialize(Value::Object(self.0)).map_err(|error| invalid(error.to_string()))

@@ -8,6 +8,7 @@ mod openapi;
 mod operations;
 mod problem;
 mod schema;
+mod stated_user;
 
 use bytes::Bytes;
 use http::{
@@ -21,7 +22,7 @@ use http::{
 use hyper::body::Incoming;
 use loop_proto::{
     bots::{self, BotToken},
-    credentials::SESSION,
+    credentials::{SESSION, USER},
     v1::{
         self, event_service_server::EventService, forum_service_server::ForumService,
         site_service_server::SiteService,
@@ -33,7 +34,8 @@ use tonic::{Code, Extensions, Request, Response, Status, metadata::MetadataMap};
 
 use self::{
     arguments::Arguments,
-    operations::{Action, Found},
+    operations::{Action, Found, Operation},
+    stated_user::StatedUser,
 };
 use crate::{
     answer::{self, Answer},
@@ -49,8 +51,7 @@ use crate::{
 };
 
 /// What pages of other sites may send, and read.
-const REQUEST_HEADERS: &str =
-    "authorization, content-type, idempotency-key, last-event-id, loop-proof, loop-session, loop-site";
+const REQUEST_HEADERS: &str = "authorization, content-type, idempotency-key, last-event-id, loop-proof, loop-session, loop-site, loop-user";
 const RESPONSE_HEADERS: HeaderValue = HeaderValue::from_static("loop-challenge, retry-after");
 const METHODS: HeaderValue = HeaderValue::from_static("DELETE, GET, HEAD, OPTIONS, PATCH, POST, PUT");
 /// What scripts print for a value that they do not have.
@@ -128,6 +129,42 @@ impl Api<'_> {
             None => Form::empty(),
         };
         let request = Untyped { arguments: Arguments::of(found, parts, &body.bytes)?, metadata, way };
+        if request.metadata.contains_key(USER) {
+            return Box::pin(self.run_as_stated(operation, request, parts, unread)).await;
+        }
+        self.run(operation, request, parts, unread).await
+    }
+
+    /// Serves a request only if its session is that of the user whom it states.
+    async fn run_as_stated(
+        &self,
+        operation: &Operation,
+        request: Untyped,
+        parts: &Parts,
+        unread: &mut Option<Incoming>,
+    ) -> Result<Answer, Status> {
+        let mut bare =
+            Request::from_parts(request.metadata.clone(), Extensions::default(), v1::NoArguments {});
+        bare.extensions_mut().insert(request.way.clone());
+        let stated = StatedUser::of(self.rpc, &bare, request.arguments.forum()).await?;
+        if operation.method != Method::GET {
+            stated.check(self.rpc, false).await?;
+            return self.run(operation, request, parts, unread).await;
+        }
+
+        // A read catches up with the other hubs anyway, so a check after it costs no second round trip.
+        let served = self.run(operation, request, parts, unread).await;
+        stated.check(self.rpc, true).await?;
+        served
+    }
+
+    async fn run(
+        &self,
+        operation: &Operation,
+        request: Untyped,
+        parts: &Parts,
+        unread: &mut Option<Incoming>,
+    ) -> Result<Answer, Status> {
         if operation.action == Action::UploadImage {
             return self.upload(request, parts, unread).await;
         }
@@ -176,7 +213,7 @@ impl Api<'_> {
             Action::GetSettings => ok(&rpc.get_settings(request.typed()?).await?),
             Action::UpdateSettings => ok(&rpc.update_settings(request.typed()?).await?),
             Action::GetAppearance => ok(&rpc.get_appearance(request.typed()?).await?),
-            Action::UploadImage => unreachable!("`serve` answers it"),
+            Action::UploadImage => unreachable!("`run` answers it"),
         })
     }
 

@@ -108,6 +108,10 @@ fn headers(operation: &Operation) -> Vec<Value> {
         headers
             .push(header("loop-site", "A site's id. The call is refused unless its forum is in that site."));
     }
+    headers.push(header(
+        "loop-user",
+        "A user's id. The call is refused with SESSION_ENDED unless the session is that user's.",
+    ));
     headers
 }
 

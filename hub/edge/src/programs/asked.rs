@@ -191,7 +191,7 @@ impl Caller {
 
     /// A call to log in, or to give a forum's password.
     pub fn identifies(&self, asked: &v1::LogInRequest, env: &dyn Environment) -> Result<ClientCall, Status> {
-        let v1::LogInRequest { email, password, forum, forum_password } = asked;
+        let v1::LogInRequest { email, password, forum, forum_password, leave_guest } = asked;
         let asked = match [email, password, forum, forum_password].map(|field| !field.is_empty()) {
             [true, true, false, false] => [("email-opt", email.as_str()), ("pd", password.as_str())],
             [false, false, true, true] => {
@@ -203,7 +203,14 @@ impl Caller {
                 ));
             }
         };
-        self.call(Endpoint::Confirm, &asked, env)
+        if *leave_guest && email.is_empty() {
+            return Err(Status::invalid_argument("leave_guest needs email and password"));
+        }
+        let mut call = self.call(Endpoint::Confirm, &asked, env)?;
+        if *leave_guest {
+            call.params.set("leave_guest", b"1");
+        }
+        Ok(call)
     }
 
     /// A call to one of AtomJump's endpoints that changes no forum.

@@ -41,10 +41,10 @@ pub type ForumServer = ForumServiceServer<ForumRpc>;
 /// Serves programs.
 #[derive(Clone)]
 pub struct ForumRpc {
-    pub(super) forums: Arc<dyn Forums>,
-    pub(super) env: Arc<dyn Environment>,
+    pub(crate) forums: Arc<dyn Forums>,
+    pub(crate) env: Arc<dyn Environment>,
     pub(super) watching: Watching,
-    pub(super) read_within: Duration,
+    pub(crate) read_within: Duration,
     pub(super) write_within: Duration,
     pub(super) search_within: Duration,
 }

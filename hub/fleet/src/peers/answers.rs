@@ -275,7 +275,7 @@ fn check_author(
         return Ok(None);
     }
     let ip = fake_ip(session.map_or("", |session| &session.id).as_bytes());
-    let viewer = Viewer { user: Session::of(session).user(), ip: &ip, group: None };
+    let viewer = Viewer::new(Session::of(session).user(), &ip);
     for id in taken_away {
         let Some((row, sent_by)) = cx.windows.message(forum, id) else { continue };
         if !viewer.is_author(&row.message) {

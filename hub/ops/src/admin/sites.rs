@@ -83,6 +83,12 @@ fn check_client(cx: &AdminContext, request: &v1::ListSiteEntriesRequest) -> Resu
             "guests here have logged in, and a backup by this hubctl would take their conversations from them: use the hubctl of the hubs' version",
         ));
     }
+    let has_inheritances = |state: &HubState| state.sites().usage(Scope::GROUP, Kind::Inheritance).0 > 0;
+    if request.level < level::SAFE_DEFAULTS && cx.log.read(has_inheritances) {
+        return Err(Status::failed_precondition(
+            "guests here have logged in, and a backup by this hubctl would take their messages from them: use the hubctl of the hubs' version",
+        ));
+    }
     let has_devices =
         |state: &HubState| state.sites().all().any(|site| state.sites().subscriptions(site).next().is_some());
     if request.level < level::PUSH && request.after.is_none() && cx.log.read(has_devices) {

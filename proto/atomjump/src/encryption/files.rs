@@ -31,10 +31,6 @@ impl MessageKey {
         let key = self.with_id(str::from_utf8(key_id).ok()?)?;
         loop_cipher::decrypt(&key.derive(b"images 1 cipher"), nonce, ciphertext)
     }
-
-    fn derive(&self, purpose: &[u8]) -> [u8; 32] {
-        keyed_hash(&hmac::Key::new(HMAC_SHA256, &self.0.secret), &[purpose])
-    }
 }
 
 #[cfg(test)]

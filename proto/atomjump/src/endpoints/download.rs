@@ -143,7 +143,7 @@ impl<'a> Download<'a> {
 
     /// Takes the next active message, by id, if it is one for this reader. What is being typed is not said yet.
     pub fn take(&mut self, message: v1::MessageStored) {
-        let Some(viewer) = self.viewer.filter(|_| !self.is_full) else { return };
+        let Some(viewer) = self.viewer.clone().filter(|_| !self.is_full) else { return };
         self.after = message.id;
         let is_said = message.status() != MessageStatus::Typing;
         if !is_said || !is_due(&message, self.request.now_s, self.delay_s) || !viewer.sees(&message) {

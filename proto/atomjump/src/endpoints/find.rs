@@ -244,7 +244,7 @@ impl<'a> Search<'a> {
     #[doc(hidden)]
     pub fn matches(&self, message: &v1::MessageStored) -> bool {
         said::is_said(message)
-            && self.viewer.is_some_and(|viewer| viewer.sees(message))
+            && self.viewer.as_ref().is_some_and(|viewer| viewer.sees(message))
             && self.wanted.sought.is_seen_in(message)
     }
 

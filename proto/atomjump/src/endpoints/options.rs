@@ -284,6 +284,12 @@ pub struct Standing {
     pub may_assist: bool,
     /// Whether only its owner and subscribers write in the forum.
     pub is_read_only: bool,
+    /// The guests whose messages in the forum the user has inherited.
+    pub guests: Vec<u32>,
+    /// Whether the session is known to have ended by a logout, a new password or an erasure.
+    pub has_ended: bool,
+    /// This ends the session, and allows nothing else. It is empty if the session is not stored.
+    pub logout_key: String,
 }
 
 impl Standing {
@@ -311,6 +317,10 @@ impl Standing {
         );
         out.extend_from_slice(rest.as_bytes());
         json::plain_string(&mut out, &self.subscribers_limit);
+        let guests = Vec::from_iter(self.guests.iter().map(u32::to_string)).join(",");
+        let identity = format!(",\"guests\":[{guests}],\"ended\":{},\"logout_key\":", self.has_ended);
+        out.extend_from_slice(identity.as_bytes());
+        json::plain_string(&mut out, &self.logout_key);
         out.push(b'}');
         Answer { status: 200, content_type: JSON, body: out, ..Answer::default() }
     }
@@ -399,11 +409,16 @@ mod tests {
             r#"{"thisUser":"192.104.111.116:428","layerUsers":"192.104.111.116:428","layerUserCount":"1"}"#
         );
         assert!(text(usercode(&me, &[])).ends_with(r#""layerUsers":"","layerUserCount":"[NA]"}"#));
-        let ann =
-            Standing { user: Some(414), email: "ann@x.org".into(), is_owner: true, ..Default::default() };
+        let ann = Standing {
+            user: Some(414),
+            email: "ann@x.org".into(),
+            is_owner: true,
+            guests: vec![7, 9],
+            ..Default::default()
+        };
         assert_eq!(
             text(ann.answer()),
-            r#"{"user":414,"email":"ann@x.org","name":"","owner":true,"protected":false,"granted":false,"subscribed":false,"may_subscribe":false,"must_confirm":false,"assisted":false,"may_assist":false,"read_only":false,"may_claim":false,"domain":""}"#
+            r#"{"user":414,"email":"ann@x.org","name":"","owner":true,"protected":false,"granted":false,"subscribed":false,"may_subscribe":false,"must_confirm":false,"assisted":false,"may_assist":false,"read_only":false,"may_claim":false,"domain":"","guests":[7,9],"ended":false,"logout_key":""}"#
         );
     }
 

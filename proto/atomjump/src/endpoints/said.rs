@@ -100,7 +100,7 @@ impl<'a> Page<'a> {
     /// Takes the next older message, if it is one for this reader.
     pub fn take(&mut self, message: &v1::MessageStored) {
         self.has_reached_it |= self.after.is_some_and(|after| (message.shouted_at_s, message.id) <= after);
-        let Some(viewer) = self.viewer.filter(|_| !self.is_full()) else { return };
+        let Some(viewer) = self.viewer.clone().filter(|_| !self.is_full()) else { return };
         if is_said(message) && viewer.sees(message) {
             self.messages.push(message.clone());
             self.messages.drain(..self.messages.len().saturating_sub(self.limit));

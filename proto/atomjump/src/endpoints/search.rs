@@ -138,7 +138,8 @@ pub(crate) fn reader<'a, V: ReadView>(
     let forum = view.forum().filter(|forum| session.may_read(forum))?;
     let user = session.user();
     let is_subscriber = user.is_some_and(|user| view.is_subscriber(user));
-    Some(Viewer { user, ip: &request.ip, group: forum.group_user_id.filter(|_| is_subscriber) })
+    let group = forum.group_user_id.filter(|_| is_subscriber);
+    Some(Viewer { user, ip: &request.ip, group, guests: session.guests() })
 }
 
 /// Writes `"res":[]`, and gives the list that belongs between the brackets with its place; none where the session may not read the forum.
@@ -237,7 +238,7 @@ mod tests {
     #[test]
     fn each_dialect_has_its_own_element() {
         let row = Row::new(v1::MessageStored { id: 5, html: "a/é".into(), ..Default::default() });
-        let viewer = Viewer { user: None, ip: "", group: None };
+        let viewer = Viewer::new(None, "");
         let element = |dialect| {
             let form = ListForm { limit: 1, dialect, language: Language::English };
             let mut out = Vec::new();

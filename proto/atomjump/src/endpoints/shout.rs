@@ -259,7 +259,7 @@ impl<'a> Draft<'a> {
         view: &V,
     ) -> Result<Written, V::Error> {
         let request = &self.call.request;
-        let viewer = Viewer { user: self.user, ip: &request.ip, group: None };
+        let viewer = Viewer::new(self.user, &request.ip);
         let held = view.message(id.get())?.filter(|row| {
             row.message.status() == v1::MessageStatus::Typing && viewer.is_author(&row.message)
         });

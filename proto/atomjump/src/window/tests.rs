@@ -1,6 +1,6 @@
 use super::*;
 
-const ANYONE: Viewer<'static> = Viewer { user: Some(1), ip: "192.9.9.9", group: None };
+const ANYONE: Viewer<'static> = Viewer::new(Some(1), "192.9.9.9");
 
 fn message(id: u32, at_s: u64) -> v1::MessageStored {
     v1::MessageStored {

@@ -32,6 +32,8 @@ pub struct LogIn {
     pub name: String,
     /// The language of its mails from here on; empty: as it is.
     pub language: String,
+    /// Whether an existing account becomes the heir of the session's guest.
+    pub inherits: bool,
 }
 
 /// Gives an account another password.
@@ -138,6 +140,7 @@ impl TryFrom<v1::LogIn> for LogIn {
             email: address(wire.email)?,
             password: hash(wire.password)?,
             opens: wire.opens,
+            inherits: wire.inherits,
             next: next(&wire.next_session_id)?,
             forum: ForumId::new(wire.forum_id),
             name: wire.name,

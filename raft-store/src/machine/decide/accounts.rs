@@ -30,16 +30,18 @@ use super::{
 };
 
 /// Whoever has an account already gets another user with another one. So does a user of single sign-on, as whom a site's server can always
-/// sign in.
+/// sign in, and a guest who has an heir.
 fn is_user_free(state: &HubState, session: &SessionKey) -> bool {
-    state
-        .live_session(session)
-        .is_none_or(|record| record.email.is_empty() && state.sites.of_identity(record.user_id).is_none())
+    state.live_session(session).is_none_or(|record| {
+        record.email.is_empty()
+            && state.sites.of_identity(record.user_id).is_none()
+            && state.sites.heir_of(record.user_id).is_none()
+    })
 }
 
 /// Asked again, it is as it was: the account is there with this very password.
 pub(super) fn log_in(state: &HubState, command: LogIn) -> Decided {
-    let LogIn { session, email, password, opens, next, forum, name, language } = command;
+    let LogIn { session, email, password, opens, next, forum, name, language, inherits } = command;
     check_room_for_work(state)?;
     let session = where_it_is(state, session, next);
     // Whoever gives their account another name has not said its password again: that is for a session that is logged in to it still.
@@ -89,6 +91,7 @@ pub(super) fn log_in(state: &HubState, command: LogIn) -> Decided {
     let user = account.user;
     let guest = begun.record.email.is_empty().then_some(begun.record.user_id);
     let owned = forum.zip(guest).and_then(|(forum, guest)| hand_to_account(state.forum(forum)?, guest, user));
+    let inheritance = guest.filter(|_| inherits).and_then(|guest| state.inheritance(guest, user));
     begun = begun.goes_on_as(next);
     let version = state.newest() + begun.records();
     let round = (user, email.as_str(), account.passwords);
@@ -99,6 +102,7 @@ pub(super) fn log_in(state: &HubState, command: LogIn) -> Decided {
     }
     let mut changes = begun.changes(state);
     changes.extend(owned);
+    changes.extend(inheritance.map(|entry| Change::SiteEntryStored(Arc::new(entry))));
     changes.extend((known != Some(&account)).then_some(Change::AccountStored(account)));
     Ok(Decision { answer: session_user(user), changes })
 }

@@ -36,6 +36,7 @@ pub enum Kind {
     Restoration,
     Invitation,
     AddressChange,
+    Inheritance,
     Backups,
     Receipt,
     DeviceInvitation,
@@ -55,9 +56,12 @@ impl Kind {
             | Self::Retention
             | Self::Scrub
             | Self::Budget => (1, u64::MAX),
-            Self::Forum | Self::Identity | Self::DeletedFile | Self::Conversation | Self::Contact => {
-                (1_000_000, u64::MAX)
-            }
+            Self::Forum
+            | Self::Identity
+            | Self::DeletedFile
+            | Self::Conversation
+            | Self::Contact
+            | Self::Inheritance => (1_000_000, u64::MAX),
             Self::Notification => (2_000_000, u64::MAX),
             Self::Member | Self::Block | Self::Erasure => (100_000, u64::MAX),
             Self::Ban | Self::AddressChange | Self::Device | Self::Paper => (10_000, u64::MAX),
@@ -75,7 +79,10 @@ impl Kind {
         matches!(
             self,
             Forum | Member | Block | Identity | Held | Report | Private | AddressChange | Confinement
-        ) || matches!(self, Self::Conversation | Self::Contact | Self::Notification | Self::Receipt)
+        ) || matches!(
+            self,
+            Self::Conversation | Self::Contact | Self::Notification | Self::Receipt | Self::Inheritance
+        )
     }
 }
 
@@ -189,6 +196,7 @@ impl Entry {
             Value::Notification(_) => Key { scope, kind: Kind::Notification, id },
             Value::Delivery(_) => Key { scope, kind: Kind::Delivery, id },
             Value::AddressChange(change) => numbered(Kind::AddressChange, change.user_id),
+            Value::Inheritance(inheritance) => numbered(Kind::Inheritance, inheritance.guest),
             Value::DeviceInvitation(_) => Key { scope, kind: Kind::DeviceInvitation, id },
             Value::Device(_) => Key { scope, kind: Kind::Device, id },
             Value::Paper(_) => Key { scope, kind: Kind::Paper, id },

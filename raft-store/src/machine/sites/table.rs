@@ -6,6 +6,7 @@ use std::{
 };
 
 use imbl::{OrdMap, OrdSet, ordmap::DiffItem};
+use loop_atomjump::Guests;
 use loop_proto::{
     ids::{ForumKey, HubTime, RequestId},
     sites::Scope,
@@ -80,6 +81,8 @@ pub struct Sites {
     unanswered: OrdMap<Scope, u32>,
     /// By heir, the forums that they have taken over, each with its guest.
     by_heir: OrdMap<(u32, Scope, ForumKey), u32>,
+    /// By heir, the guests whose messages outside desks they have inherited.
+    guests: OrdMap<u32, Guests>,
     /// The lengths of those that are not empty.
     queues: OrdMap<Queue, u32>,
     extras: Extras,
@@ -244,6 +247,43 @@ impl Sites {
     pub fn inherited(&self, heir: u32) -> impl Iterator<Item = (Scope, ForumKey, u32)> {
         let [first, last] = [0, u8::MAX].map(|byte| (heir, Scope([byte; 16]), ForumKey([byte; 16])));
         self.by_heir.range(first..=last).map(|((_, site, forum), guest)| (*site, *forum, *guest))
+    }
+
+    /// Returns the user of the account that has inherited a guest's messages outside desks.
+    pub fn heir_of(&self, guest: u32) -> Option<u32> {
+        let Value::Inheritance(entry) = self.value(Scope::GROUP, Kind::Inheritance, guest.into())? else {
+            return None;
+        };
+        Some(entry.heir)
+    }
+
+    /// Returns the guests of whom a user is that heir.
+    pub fn guests_of(&self, heir: u32) -> Guests {
+        self.guests.get(&heir).cloned().unwrap_or_default()
+    }
+
+    /// Returns who a user is outside desks: their heir, or else they themselves.
+    pub fn person(&self, user: u32) -> u32 {
+        self.heir_of(user).unwrap_or(user)
+    }
+
+    /// Returns a user, and then their guests.
+    pub fn with_guests(&self, user: u32) -> impl Iterator<Item = u32> {
+        let guests = self.guests.get(&user).into_iter().flat_map(Guests::ids);
+        std::iter::once(user).chain(guests.copied())
+    }
+
+    /// Returns the blocks that a user has made in a site, also as a guest.
+    pub fn blocks_of(&self, site: Scope, user: u32) -> impl Iterator<Item = v1::SiteBlock> {
+        let of_one = move |one| self.between(Key::of_block(site, one, 0), Key::of_block(site, one, u32::MAX));
+        let entries = self.with_guests(user).flat_map(of_one);
+        entries.filter_map(|entry| if let Value::Block(block) = entry.value { Some(block) } else { None })
+    }
+
+    /// Returns whether one person has blocked another. A block outlasts the login of either.
+    pub fn has_blocked(&self, site: Scope, blocker: u32, blocked: u32) -> bool {
+        let person = self.person(blocked);
+        self.blocks_of(site, self.person(blocker)).any(|block| self.person(block.blocked) == person)
     }
 
     /// The user under whom a visitor's conversation in a forum is stored: the guest, if they are its heir. So its id never changes.
@@ -494,6 +534,7 @@ impl Sites {
                 self.index_heir(forum, scope, ForumKey(id), enters);
             }
             Value::FormerSite(forum) => self.index_heir(forum, scope, ForumKey(scope.0), enters),
+            Value::Inheritance(inheritance) => self.index_guest(*inheritance, enters),
             Value::Identity(identity) => assign(&mut self.by_identity, identity.user_id, entry.key, enters),
             Value::Ban(ban) if ban.identity != 0 => {
                 toggle(&mut self.by_address, (ban.identity, entry.key), enters)
@@ -531,6 +572,14 @@ impl Sites {
         if forum.heir != 0 {
             assign(&mut self.by_heir, (forum.heir, scope, key), forum.visitor, enters);
         }
+    }
+
+    fn index_guest(&mut self, v1::Inheritance { guest, heir }: v1::Inheritance, enters: bool) {
+        let before = self.guests_of(heir);
+        let others = before.ids().iter().copied().filter(|other| *other != guest);
+        let guests: Guests = others.chain(enters.then_some(guest)).collect();
+        let has_any = !guests.ids().is_empty();
+        assign(&mut self.guests, heir, guests, has_any);
     }
 
     pub(in super::super) fn check(&self, has_forum: impl Fn(ForumKey) -> bool) -> Result<(), &'static str> {

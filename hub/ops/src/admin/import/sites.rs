@@ -163,6 +163,7 @@ impl Import<'_> {
             Value::Confinement(record) if scope == Scope::GROUP => record.confined || sites.all().len() == 0,
             Value::Site(_) | Value::Erasure(_) | Value::Confinement(_) | Value::LinkKey(_) => true,
             Value::Device(_) | Value::Paper(_) => true,
+            Value::Inheritance(saved) => state.inheritance(saved.guest, saved.heir).is_some(),
             Value::AddressChange(change) => state.accounts().of_user(change.user_id).is_some(),
             Value::DeletedFile(_) => entry.expires_at_s == 0,
             Value::Identity(identity) => has_site && sites.of_identity(identity.user_id).is_none(),
