@@ -1,6 +1,9 @@
 // Shows the real chat of the sample forum or the sample desk, and reports when the user has written.
 //
 // The frames are made here and not by `embed.js`, so that no script of a hub runs in the page that has the token.
+//
+// The desk's frame continues the sample customer's session, which must not replace the user's own. So it is loaded from `localhost`,
+// for which browsers keep separate storage inside this page. Its attribute `credentialless` ensures that in Chromium, whatever the settings.
 
 import { byId } from '../chat/view/dom.js';
 
@@ -21,17 +24,18 @@ const frameOf = (chat) => /** @type {HTMLIFrameElement} */ (byId(chat));
  */
 function addressOf(chat, state) {
   const desk = chat === 'desk' ? state.desk : null;
+  const hub = desk ? state.hub.replace('127.0.0.1', 'localhost') : state.hub;
   const query = new URLSearchParams({
     uniqueFeedbackId: desk ? `${desk.id}/chat` : state.forum_name,
     title: desk ? 'Sample desk' : 'Sample forum',
-    server: state.hub,
+    server: hub,
     clientremoteurl: `${location.origin}/`,
     widget: 'inline',
     lang: 'en',
     no_cookie: '1',
   });
   const fragment = desk ? `#${new URLSearchParams({ pass: desk.pass })}` : '';
-  return `${state.hub}/search-secure.php?${query}${fragment}`;
+  return `${hub}/search-secure.php?${query}${fragment}`;
 }
 
 /** @param {() => void} onWritten Is called when a new message has arrived in the forum. */

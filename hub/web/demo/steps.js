@@ -101,7 +101,7 @@ function drain(facts) {
   const { summary, forum } = facts;
   const leaving = summary.peers.find(({ state }) => state === 'draining');
   if (leaving && forum) {
-    const undo = { label: `Let ${leaving.name} stay`, route: 'resume', body: { peer: leaving.peer } };
+    const undo = { label: `Let ${leaving.name} stay`, route: 'resume', body: {} };
     if (forum.replicas.includes(leaving.peer)) return { status: `The forum is moving off ${leaving.name}…`, undo };
     return { status: `The forum has left ${leaving.name}, and is served by ${holderNames(facts)}.`, isMet: true, undo };
   }

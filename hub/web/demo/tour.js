@@ -12,6 +12,8 @@ import { setText } from './text.js';
  */
 
 const ENDING = 'embed';
+/** A button rests for this long after a press, because it then offers the next order, which a double click must not give. */
+const REST_MS = 1000;
 
 /** @returns {Progress} */
 const noProgress = () => ({ open: STEPS[0].id, done: [], hasWritten: false, hasWrittenWithoutHub: false });
@@ -144,15 +146,17 @@ export class Tour {
 
   /**
    * Sends orders one after another, and tells whether all were carried out.
-   * @param {Order[]} orders
+   * @param {Omit<Order, 'label'>[]} orders
    */
   async #send(orders) {
     if (this.#isBusy) return false;
     this.#isBusy = true;
     setText(this.#refusal, '');
     this.#draw();
+    const rest = new Promise((resolve) => { setTimeout(resolve, REST_MS); });
     try {
       for (const { route, body } of orders) await call(route, body);
+      await rest;
       await this.#page.refresh();
       return true;
     } catch (error) {
@@ -166,7 +170,8 @@ export class Tour {
 
   async #startOver() {
     const undos = STEPS.flatMap((step) => this.#viewOf(step).undo ?? []);
-    if (await this.#send(undos)) {
+    // A drain that has just begun may not be in the summary yet.
+    if (await this.#send([...undos, { route: 'resume', body: {} }])) {
       this.#progress = noProgress();
       this.#open(this.#progress.open);
     }

@@ -66,6 +66,9 @@ async function stateWith(link, part) {
 /** @param {URL} link */
 const stoppedCount = async (link) => (await stateOf(link)).processes.filter((process) => !process.is_running).length;
 
+/** @param {URL} link */
+const drainingCount = async (link) => (await stateWith(link, 'summary')).summary.peers.filter(({ state }) => state === 'draining').length;
+
 /** @type {(page: Page, name: string | RegExp) => Promise<void>} */
 const press = (page, name) => page.getByRole('button', { name, disabled: false }).press('Enter');
 
@@ -148,8 +151,15 @@ async function sleepAndDrain(page, link) {
   const before = (await stateWith(link, 'forum')).forum.replicas;
   await press(page, 'Next');
   await press(page, /^First wake/);
-  await press(page, /^Drain/);
+  const drained = page.waitForResponse('**/api/drain');
+  await page.getByRole('button', { name: /^Drain/, disabled: false }).dblclick();
+  await drained;
+  // A page whose summary is still the old one may offer any other peer.
+  for (const peer of before) {
+    assert.equal((await call(link, '/api/drain', { peer })).status, 200);
+  }
   await completed(page, 'drain');
+  assert.equal(await drainingCount(link), 1);
   const after = (await stateWith(link, 'forum')).forum.replicas;
   assert.equal(after.filter((peer) => !before.includes(peer)).length, 1, `the forum moved from ${before} to ${after}`);
 }
@@ -165,6 +175,19 @@ async function answerCustomer(page) {
   await inbox.close();
   await sees(page.frameLocator('#desk'), ANSWER);
   await completed(page, 'answer');
+}
+
+/** @param {Page} page */
+async function staysThemselvesAfterAReload(page) {
+  await page.reload();
+  await sees(page.frameLocator('#desk'), ANSWER);
+  await press(page, 'Public forum');
+  await say(page.frameLocator('#forum'), 'Me again');
+
+  const { origin } = new URL(await page.locator('#forum').getAttribute('src'));
+  const { messages } = await (await fetch(`${origin}/api/v1/messages?forum=sample-forum`)).json();
+  const authorOf = (text) => messages.find((message) => message.text === text).author;
+  assert.deepEqual(authorOf('Me again'), authorOf('My first message'));
 }
 
 /** @type {(page: Page, link: URL) => Promise<void>} */
@@ -185,6 +208,7 @@ async function finish(page, link) {
   await page.getByText('0 of 5 done').waitFor();
   await page.locator('#health.is-ok').waitFor();
   assert.equal(await stoppedCount(link), 0);
+  await page.locator('#picture').filter({ hasNotText: /Drain/ }).waitFor();
 }
 
 /**
@@ -254,6 +278,7 @@ async function takeTour(browser, link) {
   await writeAndFailOver(page, link);
   await sleepAndDrain(page, link);
   await answerCustomer(page);
+  await staysThemselvesAfterAReload(page);
   await finish(page, link);
   await loseHubOfChat(page, link);
   assert.deepEqual(errors, []);

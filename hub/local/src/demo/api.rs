@@ -11,6 +11,7 @@ use axum::{
 use loop_proto::v1::PeerState;
 use serde::Deserialize;
 use serde_json::{Value, json};
+use tokio::sync::Mutex;
 
 use super::{
     control::{Action, Processes},
@@ -26,6 +27,8 @@ pub struct Context {
     pub hubs: Hubs,
     pub processes: Processes,
     pub samples: Samples,
+    /// Orders for peers take turns, so that two tabs cannot drain two peers.
+    pub peer_orders: Mutex<()>,
 }
 
 type Refusal = (StatusCode, String);
@@ -46,8 +49,8 @@ pub fn routes(context: Context) -> Router {
         .route("/api/state", get(state))
         .route("/api/stop", post(|cx, order| order_process(cx, order, Action::Stop)))
         .route("/api/start", post(|cx, order| order_process(cx, order, Action::Start)))
-        .route("/api/drain", post(|cx, order| order_peer(cx, order, PeerState::Draining)))
-        .route("/api/resume", post(|cx, order| order_peer(cx, order, PeerState::Active)))
+        .route("/api/drain", post(drain))
+        .route("/api/resume", post(resume))
         .route("/api/question", get(question).post(ask_again))
         .route("/api/inbox", post(enter_inbox))
         .route("/api/dashboard", post(enter_dashboard))
@@ -84,9 +87,27 @@ async fn order_process(
     Ok(Json(json!({})))
 }
 
-async fn order_peer(State(cx): State<Arc<Context>>, Json(order): Json<PeerOrder>, state: PeerState) -> Reply {
-    cx.hubs.admin.set_peer_state(order.peer, state).await.map_err(failed)?;
+/// Drains a peer, unless one is draining already. The page may not know that yet, because its summary can be seconds old.
+async fn drain(State(cx): State<Arc<Context>>, Json(order): Json<PeerOrder>) -> Reply {
+    let _turn = cx.peer_orders.lock().await;
+    if draining_peers(&cx).await?.is_empty() {
+        cx.hubs.admin.set_peer_state(order.peer, PeerState::Draining).await.map_err(failed)?;
+    }
     Ok(Json(json!({})))
+}
+
+/// Ends all drains.
+async fn resume(State(cx): State<Arc<Context>>) -> Reply {
+    let _turn = cx.peer_orders.lock().await;
+    for peer in draining_peers(&cx).await? {
+        cx.hubs.admin.set_peer_state(peer, PeerState::Active).await.map_err(failed)?;
+    }
+    Ok(Json(json!({})))
+}
+
+async fn draining_peers(cx: &Context) -> Result<Vec<u32>, Refusal> {
+    let peers = cx.hubs.admin.peers().await.map_err(failed)?;
+    Ok(peers.iter().filter(|peer| peer.state() == PeerState::Draining).map(|peer| peer.peer_id).collect())
 }
 
 async fn question(State(cx): State<Arc<Context>>) -> Reply {

@@ -16,7 +16,7 @@ use std::{
 };
 
 use loop_local::{LocalCluster, LocalConfig, Port};
-use tokio::net::TcpListener;
+use tokio::{net::TcpListener, sync::Mutex};
 
 pub use control::Control;
 pub use folder::SampleFolder;
@@ -54,7 +54,7 @@ impl Demo {
         let token = folder::new_secret();
         let link = format!("{origin}/#{token}");
         let auth = auth::Auth::new(address.port(), &token.into());
-        let api = api::routes(api::Context { hubs, processes, samples });
+        let api = api::routes(api::Context { hubs, processes, samples, peer_orders: Mutex::default() });
         let routes = page::routes(cluster).merge(api);
         let guarded = routes.layer(axum::middleware::from_fn_with_state(Arc::new(auth), auth::guard));
         tokio::spawn(axum::serve(listener, guarded).into_future());

@@ -1,5 +1,7 @@
 //! Serves the files of the demonstration's page, which are compiled into the launcher. They contain no secret.
 
+use std::net::SocketAddr;
+
 use axum::{
     Router,
     http::header::{CONTENT_SECURITY_POLICY, CONTENT_TYPE},
@@ -25,6 +27,7 @@ const FILES: &[(&str, &str, &str)] = &[
     web_file!("/dashboard/picture.css", CSS),
     web_file!("/dashboard/picture.js", SCRIPT),
     web_file!("/dashboard/theme.css", CSS),
+    web_file!("/dashboard/words.js", SCRIPT),
     web_file!("/demo/chats.js", SCRIPT),
     web_file!("/demo/enter.html", HTML),
     web_file!("/demo/enter.js", SCRIPT),
@@ -38,8 +41,9 @@ const FILES: &[(&str, &str, &str)] = &[
 ];
 
 pub fn routes(cluster: &LocalCluster) -> Router {
-    let hubs: Vec<String> =
-        (0..cluster.hub_count()).map(|at| format!("http://{}", cluster.hub_http(at))).collect();
+    // `chats.js` explains why the desk's frame has another host name.
+    let origins = |hub: SocketAddr| format!("http://{hub} http://localhost:{}", hub.port());
+    let hubs: Vec<String> = (0..cluster.hub_count()).map(|at| origins(cluster.hub_http(at))).collect();
     let policy = format!(
         "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; frame-src {}; \
          base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
