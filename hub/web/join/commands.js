@@ -11,6 +11,12 @@ const SUDO = '$(command -v sudo)';
 const FOLDER = '~/loop-peer';
 
 /**
+ * Returns how a command begins for a peer that no package has installed.
+ * @param {Download | undefined} file The program has come from this download. Without one, it is on the search path.
+ */
+const ownPeer = (file) => `${file ? `${FOLDER}/` : ''}loop-peer --data-dir ${FOLDER}/data`;
+
+/**
  * The file for a computer. Other Linux systems can take the program out of the Debian package, which every packaged hub has.
  * @param {Download[]} downloads
  * @param {Choices} choices
@@ -43,20 +49,20 @@ function fetching({ kind, name, sha256, path }, page, system, program) {
 }
 
 /**
- * The two commands from nothing to a running peer.
- * @param {Download} file
+ * Returns the commands from nothing to a running peer. Without a download, the program is built from its source.
+ * @param {Download | undefined} file
  * @param {string} page The address of the invitation page.
  * @param {string} joinCode
  * @param {Choices} choices
  */
 export function installation(file, page, joinCode, { system, disk, traffic }) {
-  const download = fetching(file, page, system, 'loop-peer');
+  const download = file ? fetching(file, page, system, 'loop-peer') : 'cargo install --locked --path peer';
   const limits = `--max-disk ${disk}${traffic && ` --max-traffic ${traffic}`}`;
-  if (system === 'debian') {
+  if (file && system === 'debian') {
     const setUp = `apt-get update; apt-get install -y ./${file.name} && loop-peer-setup ${limits} ${quoted(joinCode)}`;
     return { download, start: `${SUDO} sh -c "${setUp}"` };
   }
-  return { download, start: `${FOLDER}/loop-peer --data-dir ${FOLDER}/data ${limits} --join-token ${quoted(joinCode)}` };
+  return { download, start: `${ownPeer(file)} ${limits} --join-token ${quoted(joinCode)}` };
 }
 
 /**
@@ -83,17 +89,24 @@ export function deviceCommands(file, page, code, system) {
 }
 
 /**
- * The commands for a peer that has joined.
- * @param {string} system
+ * Returns the commands for a peer that has joined.
+ * @param {Download | undefined} file
+ * @param {string} page The address of the invitation page.
+ * @param {string} joinCode
+ * @param {Choices} choices
  */
-export function upkeep(system) {
-  if (system === 'debian') {
+export function upkeep(file, page, joinCode, choices) {
+  if (file && choices.system === 'debian') {
     const peer = 'runuser -u loop-peer -- loop-peer --config /etc/loop-peer/peer.toml';
     return {
+      again: `${SUDO} systemctl start loop-peer`,
       status: `${SUDO} ${peer} status`,
       leave: `${SUDO} sh -c "${peer} leave && apt-get remove -y loop-peer && rm -r /var/lib/loop-peer /etc/loop-peer"`,
     };
   }
-  const peer = `${FOLDER}/loop-peer --data-dir ${FOLDER}/data`;
-  return { status: `${peer} status`, leave: `${peer} leave && echo 'Stop the peer with Ctrl-C, and delete ${FOLDER}.'` };
+  return {
+    again: installation(file, page, joinCode, choices).start,
+    status: `${ownPeer(file)} status`,
+    leave: `${ownPeer(file)} leave && echo 'Stop the peer with Ctrl-C, and delete ${FOLDER}.'`,
+  };
 }

@@ -49,7 +49,8 @@ function render() {
   const file = downloadFor(downloads, choices, isDevice);
 
   const facts = [state, choices.system, downloads.length > 0 && 'downloads',
-    invitation.archive_only ? 'archive' : 'forums', isPhone && 'phone', choices.system && (file ? 'offered' : 'missing')];
+    invitation.archive_only ? 'archive' : 'forums', isPhone && 'phone', choices.system && (file ? 'offered' : 'missing'),
+    file && choices.system === 'debian' ? 'package' : 'program'];
   for (const part of all('[data-if]')) {
     part.hidden = !part.dataset.if?.split(' ').some((fact) => facts.includes(fact));
   }
@@ -70,7 +71,7 @@ function render() {
   /** @type {Record<string, string>} */
   const commands = isDevice
     ? deviceCommands(file, location.href, code, choices.system)
-    : { code, ...upkeep(choices.system), ...(file && installation(file, location.href, code, choices)) };
+    : { code, ...upkeep(file, location.href, code, choices), ...installation(file, location.href, code, choices) };
   for (const box of all('[data-command]')) {
     const text = element('code', { textContent: commands[box.dataset.command ?? ''] ?? '' });
     const button = element('button', { type: 'button', textContent: 'Copy', onclick: () => copy(text.textContent ?? '', button, text) });

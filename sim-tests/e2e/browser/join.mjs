@@ -30,6 +30,13 @@ export default async (person) => {
     await sees(words);
     assert.equal(await page.getByText('Set it up').isVisible(), false, words);
   }
+  await page.goto(links.used);
+  await page.getByLabel('Debian, Ubuntu').check();
+  await page.getByLabel('Processor').selectOption('arm64');
+  await sees('systemctl start loop-peer');
+  await page.getByLabel('Other Linux').check();
+  await sees('~/loop-peer/loop-peer --data-dir ~/loop-peer/data --max-disk');
+
   await page.goto(links.archive);
   await sees('you do not get its key');
   assert.equal(await page.getByText('who wrote to whom').isVisible(), false);
@@ -42,6 +49,7 @@ export default async (person) => {
   await page.getByLabel('Debian, Ubuntu').check();
   await page.getByLabel('Processor').selectOption('amd64');
   await sees('no download for this computer');
+  await sees(`loop-peer --data-dir ~/loop-peer/data --max-disk 10G --max-traffic 50G --join-token '${new URL(links.good).hash.slice(1)}'`);
   await page.getByLabel('Processor').selectOption('arm64');
   await page.getByLabel('Disk space').selectOption('2G');
   await sees('loop-peer_2_arm64.deb && loop-peer-setup --max-disk 2G');
