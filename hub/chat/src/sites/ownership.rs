@@ -70,22 +70,19 @@ fn new_key(cx: &Context<'_>) -> String {
 pub(super) async fn create(cx: &Context<'_>, asked: v1::CreateSite) -> Reply {
     let rules = v1::SiteSettings { name: asked.name, origins: asked.origins, ..Default::default() };
     let settings = Stored { rules, ..Default::default() }.checked().map(|stored| stored.rules);
-    let (owner, role) = match cx.role {
-        // Invalid settings must leave no stand-in behind.
-        SiteRole::Operator if let Err(invalid) = settings => return Err(invalid),
-        SiteRole::Operator => (NewOwner::named(cx, &asked.owner_email).await?, SiteRole::Operator),
+    let creator = match cx.role {
+        SiteRole::Operator => None,
         _ if !asked.owner_email.is_empty() => {
             return Err(SiteError::Forbidden("only an operator makes sites for others"));
         }
-        _ => (NewOwner::known(cx.read(|state| creator(cx, state))?), SiteRole::Owner),
+        _ => Some(cx.read(|state| creator(cx, state))?),
     };
     let mut settings = settings?;
     // Where the twins would be too many, the typed ones stay alone.
     settings.origins =
         checks::origins(origins::with_www(settings.origins.clone())).unwrap_or(settings.origins);
-    let site = v1::SiteRecord {
+    let mut site = v1::SiteRecord {
         version: cx.new_version(),
-        owner: owner.user,
         moderators: Vec::new(),
         settings: Some(settings),
         keys: vec![new_key(cx)],
@@ -101,10 +98,34 @@ pub(super) async fn create(cx: &Context<'_>, asked: v1::CreateSite) -> Reply {
     let confined = v1::Confinement { confined: true, members_only: false };
     let record =
         record.or_else(|| cx.read(|state| confinement::record(state, confined)).ok().filter(|_| asked.desk));
+
+    // The owner is named last, so that a refusal leaves no stand-in behind.
+    let (owner, role) = if let Some(user) = creator {
+        (NewOwner::known(user), SiteRole::Owner)
+    } else {
+        cx.read(|state| check_room(state, scope, &site))?;
+        (NewOwner::named(cx, &asked.owner_email).await?, SiteRole::Operator)
+    };
+    site.owner = owner.user;
     let values = [Value::Site(Box::new(site))].into_iter().chain(record.map(Value::Confinement));
     let entries = values.map(|value| Entry::of(scope, value)).chain(owner.invitation(cx, scope));
     cx.change_with_extras(scope, 0, entries, Vec::new(), first_extras(cx, owner.user)).await?;
     Ok(owner.tell(cx, &scope.site_id(), shown(cx, scope, role)?))
+}
+
+/// Tells the operator which quota has no room for a new site.
+fn check_room(state: &HubState, scope: Scope, site: &v1::SiteRecord) -> Result<(), SiteError> {
+    let bytes = Entry::of(scope, Value::Site(Box::new(site.clone()))).bytes();
+    let quota = if state.sites().all().len() as u64 >= state.bounds().sites_max {
+        "sites"
+    } else if !state.has_room_in(scope, Kind::Site, bytes) {
+        "sites-bytes"
+    } else {
+        return Ok(());
+    };
+    Err(SiteError::Conflict(format!(
+        "the quota {quota} is used up: remove a site, or raise the quota with `hubctl bounds set {quota}=…`"
+    )))
 }
 
 /// Returns the extras of a new site, unless the group cannot store any yet.
