@@ -53,7 +53,7 @@ impl CallError {
         "a message and its author's name can have 507 characters until all hubs of this server have been upgraded",
     );
 
-    /// The peers that could store something new are paused, or their disks fail. The status tells the operator which it is.
+    /// The peers that could store something new are paused or draining, or their disks fail. The status tells the operator which it is.
     pub const NO_STORAGE: Self = Self::NotNow("this server cannot store this at the moment; try again later");
 
     /// Returns one word for programs, as `forum.proto` lists them.
@@ -72,6 +72,7 @@ impl CallError {
             Self::Full(_) => "FULL",
             Self::DiskFull => "DISK_FULL",
             Self::NotNow(_) if *self == Self::TOO_LONG_UNTIL_UPGRADE => "UPGRADING",
+            Self::NotNow(_) if *self == Self::NO_STORAGE => "NO_STORAGE",
             Self::NotNow(_) => "NOT_NOW",
             Self::Denied(denial) => denial.reason(),
         }

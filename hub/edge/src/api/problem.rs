@@ -48,7 +48,7 @@ pub const STATUSES: [(StatusCode, &str); 13] = [
     ),
     (
         StatusCode::SERVICE_UNAVAILABLE,
-        "Nothing was done; try again, on any hub: OVERLOADED, NO_LEADER, NO_PEER, FULL, DISK_FULL, UPGRADING, NOT_NOW.",
+        "Nothing was done; try again, on any hub: OVERLOADED, NO_LEADER, NO_PEER, FULL, DISK_FULL, NO_STORAGE, UPGRADING, NOT_NOW.",
     ),
     (
         StatusCode::GATEWAY_TIMEOUT,

@@ -173,16 +173,23 @@ impl Placement {
 
     /// Returns what a visitor is told when no peer takes a new forum.
     pub fn refusal(&self, is_confined: bool) -> CallError {
-        let may_hold = |peer: &Peer| peer.state != PeerState::Paused && (peer.is_trusted() || !is_confined);
-        let mut connected = self.presence.everyone();
-        self.log.read(|state| connected.retain(|(peer, _)| state.peer(*peer).is_some_and(may_hold)));
-        if connected.iter().any(|(_, at)| at.has_failing_disk()) {
-            CallError::NO_STORAGE
-        } else if connected.iter().any(|(_, at)| !PeerLoad::told(at).has_disk()) {
-            CallError::DiskFull
-        } else {
-            CallError::NoPeer
-        }
+        let connected = self.presence.everyone();
+        self.log.read(|state| {
+            let known = connected.iter().filter_map(|(peer, at)| Some((state.peer(*peer)?, at)));
+            let may_hold =
+                |peer: &Peer| !state.is_archive_only(peer.id) && (peer.is_trusted() || !is_confined);
+            let holders: Vec<_> = known.filter(|(peer, _)| may_hold(peer)).collect();
+            let is_full = |&(peer, at): &(&Peer, &PeerLocation)| {
+                peer.state == PeerState::Active && !at.has_failing_disk() && !PeerLoad::told(at).has_disk()
+            };
+            if holders.is_empty() {
+                CallError::NoPeer
+            } else if holders.iter().any(is_full) {
+                CallError::DiskFull
+            } else {
+                CallError::NO_STORAGE
+            }
+        })
     }
 
     /// Whether all peers of a forum are away: the log has them so, and none has connected since.
