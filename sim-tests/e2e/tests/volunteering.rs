@@ -179,14 +179,21 @@ async fn the_last_archive_keeps_an_archive_only_peer_until_another_has_it() -> R
     let first = hub.add_peer("--archive-only", "", None).await?;
     Key::of(&hub).await?;
     status_when(&first, "needed", |status| status["safe_to_switch_off"] == false).await;
+    let paused = hub.hubctl("peer pause p2").await?;
+    assert!(paused.code != Some(0) && paused.err.contains("gets only the archive"), "{paused:?}");
     let stuck = first.run("leave --no-wait").await?;
     assert!(stuck.code == Some(1) && stuck.err.contains("take over the encrypted archive"), "{stuck:?}");
+    let drained = hub.hubctl("peer drain p2").await?;
+    assert!(drained.out.contains("keeps its copy of the archive"), "{drained:?}");
+    let watched = hub.hubctl("peer drain p2 --watch").await?;
+    assert!(watched.code == Some(7) && watched.err.contains("can take the archive"), "{watched:?}");
     Person::new(&hub.url, "Pat", 1)?.write("garden", "this reaches the archive all the same").await?;
     hub.done("archive wait").await?;
 
     let second = hub.add_peer("--archive-only", "", None).await?;
     status_when(&first, "handed over", |status| status["leaving"] == "done" && status["archive_bytes"] == 0)
         .await;
+    assert_eq!(hub.hubctl("peer drain p2 --watch").await?.code, Some(0));
     let stays = status_when(&second, "needed", |status| status["safe_to_switch_off"] == false).await;
     assert_eq!(stays["leaving"], Value::Null);
     Ok(())

@@ -43,8 +43,10 @@ struct Seen {
     open: Vec<v1::InvitationInfo>,
     /// Its files that too few other peers have.
     files: u64,
-    /// The problem that status reports if no other peer can take them.
-    stuck_files: Option<String>,
+    /// It still has a copy of the archive.
+    archive: bool,
+    /// This says why the drain cannot end, if no other peer can take its files or its archive.
+    obstacle: Option<String>,
     /// None while nobody plans: the lead moves, say.
     plan: Option<v1::ShowPlanReply>,
 }
@@ -98,10 +100,28 @@ async fn look(admin: &Admin, peer: u32) -> Result<Seen, AdminError> {
         Err(AdminError::Unreachable { .. } | AdminError::Refused { .. }) => None,
         Err(error) => return Err(error),
     };
-    let files =
-        admin.peers().await?.iter().find(|info| info.peer_id == peer).map_or(0, |info| info.files_to_move);
-    let stuck_files = if forums.is_empty() && files > 0 { drain_problem(admin, peer).await? } else { None };
-    Ok(Seen { forums, open, files, stuck_files, plan })
+    let peers = admin.peers().await?;
+    let own = peers.iter().find(|info| info.peer_id == peer);
+    let files = own.map_or(0, |info| info.files_to_move);
+    let archive = own.is_some_and(|info| info.keeps_archive);
+    let obstacle = if !forums.is_empty() {
+        None
+    } else if files > 0 {
+        drain_problem(admin, peer).await?
+    } else {
+        (archive && !peers.iter().any(may_take_archive)).then(|| {
+            format!(
+                "the drain of p{peer} is stuck: no other peer can take the archive. Start one, add one with `hubctl invite \
+                 --archive-only`, or cancel the drain with `hubctl peer resume p{peer}`"
+            )
+        })
+    };
+    Ok(Seen { forums, open, files, archive, obstacle, plan })
+}
+
+fn may_take_archive(info: &v1::PeerInfo) -> bool {
+    let stays = matches!(info.state(), v1::PeerState::Active | v1::PeerState::Paused);
+    stays && info.anchor_of == 0 && info.connected_to.is_some()
 }
 
 async fn drain_problem(admin: &Admin, peer: u32) -> Result<Option<String>, AdminError> {
@@ -185,7 +205,7 @@ impl Watching {
         if self.is_quiet(at) {
             look.waits = self.waits();
         }
-        look.end = self.end(at, seen.stuck_files);
+        look.end = self.end(at, seen.obstacle);
         look
     }
 
@@ -204,7 +224,8 @@ impl Watching {
             }
         }
         view.files = seen.files;
-        view.empty = view.held() == 0 && view.files == 0;
+        view.archive = seen.archive;
+        view.empty = view.held() == 0 && view.files == 0 && !view.archive;
         view.at_most = self.view.at_most.max(view.held());
         view.moving = seen.open.iter().map(|info| Moving::new(info, &self.names)).collect();
         let Some(plan) = &seen.plan else {
@@ -224,7 +245,7 @@ impl Watching {
         // Of very many blocked forums only the first are listed.
         let truncated = plan.blocked_total > plan.blocked.len() as u64;
         let outlook = match view.blocked.len() {
-            _ if seen.stuck_files.is_some() => Outlook::Blocked,
+            _ if seen.obstacle.is_some() => Outlook::Blocked,
             _ if left.is_empty() || planned || !view.moving.is_empty() => Outlook::Open,
             some if some == left.len() || truncated => Outlook::Blocked,
             _ if plan.by_hand => Outlook::ByHand,
@@ -233,14 +254,14 @@ impl Watching {
         (view, outlook)
     }
 
-    fn end(&self, at: Duration, stuck_files: Option<String>) -> Option<Result<(), AdminError>> {
+    fn end(&self, at: Duration, obstacle: Option<String>) -> Option<Result<(), AdminError>> {
         let is_believed = |since: Option<Duration>| since.is_some_and(|since| at >= since + HOPELESS_FOR);
         if self.view.empty {
             return Some(Ok(()));
         }
         let typed = self.names.typed(self.peer);
         if is_believed(self.blocked_since) {
-            if let Some(problem) = stuck_files {
+            if let Some(problem) = obstacle {
                 return Some(Err(AdminError::Impossible(problem)));
             }
             return Some(Err(AdminError::Impossible(format!(
@@ -280,7 +301,10 @@ impl Watching {
             });
         let files = (self.view.files > 0)
             .then(|| "waits for other peers with room for its images and files (--content-mib)".to_owned());
-        let mut waits: Vec<String> = moving.chain(blocked).chain(kept).chain(files).collect();
+        let archive = self.view.archive.then(|| {
+            "waits until another peer has a copy of the archive that protects as much (`hubctl archive status`)".to_owned()
+        });
+        let mut waits: Vec<String> = moving.chain(blocked).chain(kept).chain(files).chain(archive).collect();
         if waits.is_empty() {
             let why = "waits for the next moves: few copies are made at once, a peer gets its first about a minute after it has joined, \
                        and what is needed here stays until other copies have proved good (`hubctl plan`, `hubctl migrations`)";
@@ -413,7 +437,7 @@ mod tests {
         open: Vec<v1::InvitationInfo>,
         plan: v1::ShowPlanReply,
     ) -> Option<Seen> {
-        Some(Seen { forums, open, files: 0, stuck_files: None, plan: Some(plan) })
+        Some(Seen { forums, open, files: 0, archive: false, obstacle: None, plan: Some(plan) })
     }
 
     fn seconds(seconds: u64) -> Duration {

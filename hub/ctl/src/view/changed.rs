@@ -239,7 +239,7 @@ impl PeerChanged {
             v1::PeerState::Active => names.get(peer).map_or("it takes forums", resumed).to_owned(),
             v1::PeerState::Paused => format!("it keeps {held} and gets nothing new"),
             v1::PeerState::Draining if forums == Some(0) => {
-                "it holds nothing and gets nothing new".to_owned()
+                names.get(peer).map_or("", drained_without_forums).to_owned()
             }
             v1::PeerState::Draining if !blocked.is_empty() => {
                 "it gets nothing new, but cannot be emptied".to_owned()
@@ -287,9 +287,22 @@ impl PeerChanged {
     }
 }
 
+/// Says what `peer drain` means for a peer that has no forums.
+const fn drained_without_forums(info: &v1::PeerInfo) -> &'static str {
+    if info.keeps_archive {
+        "it keeps its copy of the archive until another peer has a current one, so keep it running"
+    } else if info.files > 0 {
+        "it gets nothing new, and others take over its images and files"
+    } else {
+        "it holds nothing and gets nothing new"
+    }
+}
+
 /// What `peer resume` means for this peer. Its state is only one of the conditions for getting forums.
 fn resumed(info: &v1::PeerInfo) -> &'static str {
-    if info.suspended_ms > 0 {
+    if info.archive_only {
+        "it gets the archive, and no forums"
+    } else if info.suspended_ms > 0 {
         "it is still suspended, and takes forums when that is over or `hubctl peer trust` ends it"
     } else if info.connected_to.is_none() {
         "it is not connected, and takes forums when it is"

@@ -18,6 +18,8 @@ pub struct DrainView {
     pub joining: usize,
     /// Images and published files that too few other peers have.
     pub files: u64,
+    /// It still has a copy of the archive.
+    pub archive: bool,
     /// The most it held since this was watched.
     pub at_most: usize,
     /// What is on its way from it.
@@ -89,6 +91,9 @@ impl DrainView {
             if count > 0 {
                 text += &format!(", {count} {words}");
             }
+        }
+        if self.archive {
+            text += ", and the archive still to hand over";
         }
         text
     }

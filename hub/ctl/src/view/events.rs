@@ -125,6 +125,11 @@ impl Scene {
             Change::Peer(id, PeerChange::Back { hub }) => {
                 self.peer("peer-back", id, &format!("is connected to h{hub}"))
             }
+            Change::Peer(id, PeerChange::State(PeerState::Paused))
+                if self.names.get(id).is_some_and(|info| info.archive_only) =>
+            {
+                self.peer("peer-state", id, "is in service again")
+            }
             Change::Peer(id, PeerChange::State(state)) => {
                 self.peer("peer-state", id, &format!("is {}", state.word()))
             }

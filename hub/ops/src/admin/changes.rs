@@ -108,6 +108,11 @@ pub(super) async fn peer_state(
     let Some(state) = PeerState::of_wire(request.state()) else {
         return Err(Status::invalid_argument("a peer's state is active, paused, draining or removed"));
     };
+    if state == PeerState::Paused && cx.log.read(|known| known.is_archive_only(peer)) {
+        return Err(Status::failed_precondition(format!(
+            "{peer} gets only the archive, which a pause does not stop: drain it, so that another peer takes over"
+        )));
+    }
     let body = command::Body::SetPeerState(v1::SetPeerState {
         peer_id: peer.get(),
         state: v1::PeerState::from(state).into(),
