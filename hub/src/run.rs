@@ -380,15 +380,17 @@ impl Parts {
         gateway: Arc<HubGateway>,
         prometheus: PrometheusHandle,
     ) -> Serving {
-        let backups = backups::start(self, acceptor.local_addr().unwrap_or(self.config.ops_listen));
+        let address = acceptor.local_addr().unwrap_or(self.config.ops_listen);
+        let backups = backups::start(self, address);
         let mut port = self.port(acceptor, self.config.connections.operators);
         port.config.lasting_max = lasting_max(port.config.connections_max);
         port.config.trusted_proxies = self.config.trusted_proxies.clone();
         let (env, token) = (Arc::new(self.env.io.clone()), self.config.admin_token.clone());
         let forums = ForumRpc::new(gateway.clone(), env.clone(), &port.config, port.down.clone());
         let (desk, proxies) = (admin::desk(self.admin()), self.config.trusted_proxies.clone());
-        let dashboard =
-            Dashboard::new(desk, env.clone(), proxies, token, port.down.clone()).with_backups(backups);
+        let dashboard = Dashboard::new(desk, env.clone(), proxies, token, port.down.clone())
+            .with_backups(backups)
+            .with_hubctl(welcome::hubctl(&self.config, address));
         // A simulated hub has no threads, and nobody opens its dashboard.
         if matches!(self.env.sink(), Sink::Thread) {
             spawn(dashboard.record(prometheus.clone()));

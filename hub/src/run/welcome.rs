@@ -128,6 +128,21 @@ fn write_files(config: &HubConfig, operators: SocketAddr) -> io::Result<()> {
     write(OPS_ADDRESS_FILE, format!("{operators}\n"))
 }
 
+/// Returns how a command begins that reaches this hub from any folder of its machine.
+pub(super) fn hubctl(config: &HubConfig, operators: SocketAddr) -> String {
+    // The data folder of such a hub has neither its address nor its token.
+    if !config.is_self_contained && config.is_admin_token_given {
+        return format!("hubctl --hub {}", reachable(operators));
+    }
+    let dir = std::path::absolute(&config.data_dir).unwrap_or_else(|_| config.data_dir.clone());
+    let dir = dir.to_string_lossy();
+    if dir.chars().all(|letter| letter.is_alphanumeric() || "/._-".contains(letter)) {
+        format!("hubctl --data-dir {dir}")
+    } else {
+        format!("hubctl --data-dir '{}'", dir.replace('\'', r"'\''"))
+    }
+}
+
 fn is_unused(state: &HubState) -> bool {
     let counts = state.counts();
     counts.forums == 0 && counts.accounts == 0 && !state.has_archive()

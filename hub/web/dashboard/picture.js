@@ -1,6 +1,7 @@
 // Draws the live picture of a cluster: its hubs, its volunteers, the archive, and the copies of one forum.
-// Pure functions turn the hub's summary into a scene, which is then drawn. The demonstration page loads this file
-// by itself, so it imports nothing.
+// Pure functions turn the hub's summary into a scene, which is then drawn. The demonstration page loads this file too,
+// so `hub/local/src/demo/page.rs` must serve all that it imports.
+import { isolated, serviceOf } from './words.js';
 
 /**
  * @typedef {import('./types.js').Summary} Summary
@@ -53,9 +54,6 @@ const ARCHIVE_TAGS = {
 /** @param {Summary} summary */
 const leaderOf = (summary) => (summary.health?.quorum === false ? null : summary.leader);
 
-/** @param {string} text */
-const isolated = (text) => `\u2068${text.replace(/\p{Bidi_Control}/gu, '')}\u2069`;
-
 /** @type {(changes: Change[], kind: Change['kind'], id: number) => boolean} */
 const hasChange = (changes, kind, id) => changes.some((change) => change.kind === kind && change.id === id);
 
@@ -90,10 +88,8 @@ function healthOf(peer, summary) {
   if (peer.suspended_ms > 0) return { look: 'limited', state: 'Suspended' };
   if (!hub) return { look: 'away', state: 'Away' };
   if (!hub.reachable) return { look: 'away', state: 'Lost its hub' };
-  if (peer.state === 'draining') return { look: 'limited', state: peer.forums ? 'Draining' : 'Drained' };
-  if (peer.state === 'paused') return { look: 'limited', state: 'Paused' };
-  if (peer.is_short_of_disk) return { look: 'limited', state: 'Disk full or failing' };
-  return { look: 'well', state: 'Connected' };
+  const { text, tone } = serviceOf(peer);
+  return { look: tone === 'good' ? 'well' : 'limited', state: text };
 }
 
 /**

@@ -1,8 +1,9 @@
 // Starts the dashboard: shows the screen that the address names, and keeps it current.
-import { byId } from '../chat/view/dom.js';
+import { body, byId } from '../chat/view/dom.js';
 import { followSummaries, Refusal } from './api.js';
 import { isBrandNew } from './checklist.js';
-import { onChange, state } from './state.js';
+import { isLoggedOut, openLoginPage } from './logout.js';
+import { hubctl, onChange, state } from './state.js';
 import { backupScreen } from './views/backup.js';
 import { forumsScreen } from './views/forums.js';
 import { hubsScreen } from './views/hubs.js';
@@ -11,6 +12,7 @@ import { setupScreen } from './views/setup.js';
 import { sitesScreen } from './views/sites.js';
 import { volunteersScreen } from './views/volunteers.js';
 import { notify, setText, showsSecret } from './widgets.js';
+import { withHubctl } from './words.js';
 
 const TICK_MS = 250;
 
@@ -30,8 +32,9 @@ const SCREENS = {
 let current = 'overview';
 
 function render() {
+  if (isLoggedOut()) return;
   const { summary, isLost } = state;
-  document.body.classList.toggle('stale', isLost);
+  body.classList.toggle('stale', isLost);
   byId('lost').hidden = !isLost;
   if (!summary) return;
 
@@ -82,10 +85,14 @@ function onSummary(summary) {
 
 /** @param {unknown} error */
 function onLost(error) {
-  const isLoggedOut = error instanceof Refusal && error.status === 401;
-  if (isLoggedOut && !showsSecret()) location.reload();
+  const isRefused = error instanceof Refusal && error.status === 401;
+  if (isRefused && isLoggedOut()) {
+    openLoginPage();
+  } else if (isRefused && !showsSecret()) {
+    location.reload();
+  }
 
-  setText('lost', isLoggedOut
+  setText('lost', isRefused
     ? 'Your login has expired. Save the password or invitation that is shown, and then reload this page.'
     : 'This hub does not answer, so what you see is out of date. The page keeps trying.');
   state.isLost = true;
@@ -93,7 +100,7 @@ function onLost(error) {
 }
 
 window.addEventListener('hashchange', () => {
-  if (!state.summary) return;
+  if (!state.summary || isLoggedOut()) return;
   navigate();
   byId('title').focus();
   window.scrollTo(0, 0);
@@ -101,11 +108,14 @@ window.addEventListener('hashchange', () => {
 window.addEventListener('beforeunload', (event) => {
   if (showsSecret()) event.preventDefault();
 });
+for (const command of body.querySelectorAll('code')) {
+  command.textContent = withHubctl(command.textContent ?? '', hubctl);
+}
 byId('skip').onclick = () => byId('title').focus();
 byId('notice-close').onclick = () => notify('');
 
 setInterval(() => {
-  if (document.hidden || state.isLost || !state.summary) return;
+  if (document.hidden || state.isLost || !state.summary || isLoggedOut()) return;
   for (const poll of SCREENS[current].polls) poll.refreshIfDue();
 }, TICK_MS);
 onChange(render);

@@ -1,6 +1,7 @@
 // Holds what all screens share: the newest summary, and the titles of forums.
+import { body } from '../chat/view/dom.js';
 import { ask } from './api.js';
-import { forumName, peerName } from './words.js';
+import { forumName, inPlainWords, peerName } from './words.js';
 
 /**
  * @typedef {import('./types.js').Summary} Summary
@@ -14,6 +15,9 @@ const TITLE_LIFETIME_MS = 60_000;
 
 /** @type {{ summary: Summary | null, isLost: boolean }} */
 export const state = { summary: null, isLost: false };
+
+/** With this beginning, a command reaches this hub from any folder of its machine. */
+export const hubctl = body.dataset.hubctl ?? 'hubctl';
 
 const changes = new EventTarget();
 
@@ -62,3 +66,9 @@ export function titleOf(forum) {
   }
   return forumName(forum, titles.get(forum));
 }
+
+/**
+ * Puts names, titles and local times into a sentence, and points its commands at this hub.
+ * @param {string} sentence
+ */
+export const readable = (sentence) => inPlainWords(sentence, { peers: state.summary?.peers ?? [], titleOf, hubctl });

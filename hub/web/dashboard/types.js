@@ -8,7 +8,8 @@
  * @typedef {{ peer: number, name: string, owner: string, connected_to_hub: number | null, away_ms: number | null,
  *   state: string, proven: boolean, suspended_ms: number, breach: string, copied: boolean, requests_per_minute: number,
  *   forums: number, primaries: number, joining: number, disk_bytes: number, free_bytes: number | null,
- *   is_short_of_disk: boolean, anchor_of: number | null, archive_only: boolean }} Peer
+ *   is_short_of_disk: boolean, anchor_of: number | null, archive_only: boolean, keeps_archive: boolean,
+ *   files_to_move: number }} Peer
  *
  * @typedef {{ forum: number, key: string | null, primary: number, epoch: number, replicas: number[], joining: number[],
  *   live: number[], replicas_wanted: number, below_for_ms: number | null, has_gap: boolean, open_tasks: number,

@@ -1,7 +1,7 @@
 // Small parts that all screens use: sentences, forms, copy buttons, and cards for what the hub shows only once.
 import { button, byId, h } from '../chat/view/dom.js';
-import { state } from './state.js';
-import { capitalized, withNames } from './words.js';
+import { readable } from './state.js';
+import { capitalized } from './words.js';
 
 const COPIED_VISIBLE_MS = 3000;
 
@@ -28,16 +28,16 @@ export function redraw(element, data, draw) {
 export const textNodes = (text) => text.split(/\u2068(.*?)\u2069/).map((part, at) => (at % 2 ? h('bdi', {}, part) : part));
 
 /**
- * Shows the parts between backticks as commands.
+ * Shows a sentence in plain words, and its parts between backticks as commands.
  * @param {string} text
  */
-export const sentence = (text) => capitalized(text).split('`').map((part, at) => (at % 2 ? h('code', {}, part) : part));
+export const sentence = (text) => capitalized(readable(text)).split('`').flatMap((part, at) => (at % 2 ? [h('code', {}, part)] : textNodes(part)));
 
 /** @type {(id: string, text: string) => void} */
 export const setText = (id, text) => redraw(byId(id), text, () => textNodes(text));
 
 /** @type {(id: string, text: string) => void} */
-export const setSentence = (id, text) => redraw(byId(id), text, () => sentence(text));
+export const setSentence = (id, text) => redraw(byId(id), readable(text), () => sentence(text));
 
 /** @param {unknown} error */
 export const messageOf = (error) => (error instanceof Error ? error.message : String(error));
@@ -60,7 +60,7 @@ export async function attempt(action) {
   try {
     await action();
   } catch (error) {
-    notify(withNames(messageOf(error), state.summary?.peers ?? []));
+    notify(messageOf(error));
   }
 }
 

@@ -77,17 +77,53 @@ export function peerName(peers, id) {
 }
 
 /**
- * Spells out ids such as h2 in a sentence of the hub. Commands between backticks keep theirs, and so do host names.
- * @param {string} sentence
- * @param {Peer[]} peers
+ * Makes a command of `hubctl` reach one hub, unless it names a hub already.
+ * @param {string} command
+ * @param {string} hubctl This replaces the program's name.
  */
-export function withNames(sentence, peers) {
-  return sentence.replace(/`[^`]*`|(?<=^|[ (])([hpf])(\d+)(?=$|[ ,;)'’]|[.:](?: |$))/g, (match, kind, id) => {
-    if (!kind) return match;
+export const withHubctl = (command, hubctl) => command.replace(/^hubctl(?= (?!--))/, () => hubctl);
+
+/**
+ * Removes the quoted name with which the hub follows a peer's id, as in `p3 "attic"`.
+ * @param {string} sentence
+ */
+export const withoutQuotedNames = (sentence) => sentence.replace(/\b(p\d+) "(?:[^"\\]|\\.)*"/g, '$1');
+
+/** These parts of a sentence are told apart: a name that is in place already, a command, an id such as h2, and a time. */
+const PARTS = /\u2068.*?\u2069|`([^`]*)`|(?<=^|[ (])([hpf])(\d+)(?=$|[ ,;)'’]|[.:](?: |$))|(\d{4}-\d\d-\d\d) (\d\d:\d\d:\d\d) UTC/g;
+
+/**
+ * Rewrites a sentence that the hub has worded for a terminal. Ids stay as they are inside commands and host names.
+ * @param {string} sentence
+ * @param {{ peers: Peer[], titleOf: (forum: number) => string, hubctl: string }} known
+ */
+export function inPlainWords(sentence, { peers, titleOf, hubctl }) {
+  return withoutQuotedNames(sentence).replace(PARTS, (part, command, kind, id, day, time) => {
+    if (command) return `\`${withHubctl(command, hubctl)}\``;
+    if (day) return dateAndTime(Date.parse(`${day}T${time}Z`));
+    if (!kind) return part;
+    if (kind === 'h') return `hub ${id}`;
+
+    const name = kind === 'p' ? peerName(peers, Number(id)) : `“${titleOf(Number(id))}”`;
     // A backtick in a name would make the text behind it look like a command.
-    if (kind === 'p') return peerName(peers, Number(id)).replaceAll('`', '\'');
-    return `${kind === 'h' ? 'hub' : 'forum'} ${id}`;
+    return name.replaceAll('`', '\'');
   });
+}
+
+/**
+ * Says what a connected peer does for the server. The hubs store an archive-only peer as paused, because it gets no forums.
+ * @param {Peer} peer
+ * @returns {Status}
+ */
+export function serviceOf(peer) {
+  if (peer.is_short_of_disk) return { text: 'Disk full or failing', note: 'It takes nothing new.', tone: 'bad' };
+  if (peer.state === 'paused' && !peer.archive_only) return { text: 'Paused', tone: 'warn' };
+  if (peer.state !== 'draining') return { text: 'Connected', tone: 'good' };
+
+  if (peer.forums || peer.joining) return { text: 'Draining', tone: 'warn' };
+  if (peer.files_to_move) return { text: 'Draining', note: `It still has ${count(peer.files_to_move, 'file')} to hand over.`, tone: 'warn' };
+  if (peer.keeps_archive) return { text: 'Draining', note: 'It keeps the archive until another machine has it.', tone: 'warn' };
+  return { text: 'Drained', tone: 'idle' };
 }
 
 /**
@@ -101,14 +137,10 @@ export function peerStatus(peer) {
     return { text: 'Runs twice', note: 'A second machine has a copy of its folder. Run “loop-peer reset-identity” there.', tone: 'bad' };
   }
   if (peer.connected_to_hub === null) {
-    return { text: 'Away', note: `for ${duration(peer.away_ms ?? 0)}`, tone: peer.forums ? 'warn' : 'idle' };
+    return { text: 'Away', note: `for ${duration(peer.away_ms ?? 0)}`, tone: peer.forums || peer.keeps_archive ? 'warn' : 'idle' };
   }
-  if (peer.is_short_of_disk) return { text: 'Disk full or failing', note: 'It gets no more forums.', tone: 'bad' };
-
-  const note = `at hub ${peer.connected_to_hub}${peer.proven ? '' : ', on probation'}`;
-  if (peer.state === 'draining' && !peer.forums) return { text: 'Drained', note, tone: 'idle' };
-  if (peer.state !== 'active') return { text: capitalized(peer.state), note, tone: 'warn' };
-  return { text: 'Connected', note, tone: 'good' };
+  const probation = peer.proven || peer.archive_only ? '' : ', on probation';
+  return { note: `at hub ${peer.connected_to_hub}${probation}`, ...serviceOf(peer) };
 }
 
 /**

@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Poll } from '../dashboard/api.js';
-import { axisTicks, describe, seriesOf } from '../dashboard/chart.js';
 import { isBrandNew, stepsOf } from '../dashboard/checklist.js';
 import { changesBetween, sceneOf, wordsOf } from '../dashboard/picture.js';
-import { figure, forumName, forumStatus, peerName, peerStatus, withNames } from '../dashboard/words.js';
+import { adviceFor } from '../dashboard/remedies.js';
+import { dateAndTime, figure, forumName, forumStatus, inPlainWords, peerName, peerStatus } from '../dashboard/words.js';
 
 /**
  * @typedef {import('../dashboard/types.js').Summary} Summary
@@ -13,6 +13,10 @@ import { figure, forumName, forumStatus, peerName, peerStatus, withNames } from 
  * @typedef {import('../dashboard/types.js').Forum} Forum
  * @typedef {import('../dashboard/picture.js').Snapshot} Snapshot
  */
+
+// The module of the charts also draws, and expects a page when it is loaded.
+Object.assign(globalThis, { document: {} });
+const { axisTicks, describe, seriesOf } = await import('../dashboard/chart.js');
 
 /** @type {(id: number, more?: Partial<Peer>) => Peer} */
 const peer = (id, more) => /** @type {Peer} */ ({ peer: id, name: `pc${id}`, state: 'active', connected_to_hub: 1, anchor_of: null, ...more });
@@ -110,10 +114,54 @@ test('a server opens on the checklist unless it is in use or down', () => {
   assert.ok(!isBrandNew(summaryWith({ overview: { state: 'down' } })));
 });
 
-test('ids become names, except in commands and host names', () => {
-  const sentence = 'p1 left h2 at h2.example with f7: run `hubctl peer drain p1`';
-  assert.equal(plain(withNames(sentence, [peer(1)])), 'pc1 left hub 2 at h2.example with forum 7: run `hubctl peer drain p1`');
-  assert.ok(!withNames('p1 is away', [peer(1, { name: '`reboot`' })]).includes('`'));
+test('a sentence of the hub gets names, titles, local times, and commands that reach that hub', () => {
+  const peers = [peer(1), peer(2, { name: '`reboot` p1' })];
+  const known = { peers, titleOf: (/** @type {number} */ forum) => forumName(forum, 'Bakery /chat'), hubctl: 'hubctl --data-dir /srv' };
+  for (const [sentence, expected] of [
+    ['p1 left h2 at h2.example with f7: run `hubctl peer drain p1`', 'pc1 left hub 2 at h2.example with “Bakery”: run `hubctl --data-dir /srv peer drain p1`'],
+    ['p1 "pc1" or p2 "a \\"b\\" h1" is back', "pc1 or 'reboot' p1 is back"],
+    ['run `hubctl --data-dir NEW restore`, or `loop-hub doctor`', 'run `hubctl --data-dir NEW restore`, or `loop-hub doctor`'],
+    ['all since 2027-01-05 09:58:48 UTC, where', `all since ${dateAndTime(Date.UTC(2027, 0, 5, 9, 58, 48))}, where`],
+  ]) {
+    assert.equal(plain(inPlainWords(sentence, known)), expected);
+  }
+});
+
+test('a problem has a button in place of each command that the dashboard can replace', () => {
+  for (const [action, text, expected, controls] of [
+    ['resume_peer', 'p1 "a; b" is paused: `hubctl peer resume p1` ends that', 'p1 is paused', [1]],
+    ['raise_quota', 'it is used up: `hubctl bounds show` has its value, and `hubctl bounds set sites=…` raises it', 'it is used up', ['Raise the quota']],
+    [
+      'add_peer',
+      'it is stuck (`hubctl plan` shows why); add a peer, or cancel the drain with `hubctl peer resume p2`',
+      'it is stuck; add a peer, or cancel the drain',
+      ['Invite a volunteer', 'Show the planned moves', 2],
+    ],
+    [
+      'back_up',
+      'they have stopped: run `hubctl backup DIR`. If you want no more, run `hubctl accept backup-overdue`',
+      'they have stopped. If you want no more, run `hubctl accept backup-overdue`',
+      ['Download a backup'],
+    ],
+    ['restore_backup', 'visitors get 503: run `hubctl restore DIR`', 'visitors get 503: run `hubctl restore DIR`', []],
+  ]) {
+    const advice = adviceFor(/** @type {any} */ ({ text, subject: 'sites', remedy: { action, peer: 1 } }));
+    assert.equal(advice.text, expected);
+    assert.deepEqual(advice.controls.map((control) => ('href' in control ? control.text : control.resumes)), controls);
+  }
+});
+
+test('the list and the picture call a peer paused or drained only if it is', () => {
+  for (const [facts, expected] of /** @type {[Partial<Peer>, string][]} */ ([
+    [{ state: 'paused' }, 'Paused'],
+    [{ state: 'paused', archive_only: true }, 'Connected'],
+    [{ state: 'draining', keeps_archive: true }, 'Draining'],
+    [{ state: 'draining', files_to_move: 2 }, 'Draining'],
+    [{ state: 'draining' }, 'Drained'],
+  ])) {
+    assert.equal(peerStatus(peer(1, facts)).text, expected);
+    assert.equal(sceneAfter({ summary: summaryWith({ peers: [peer(1, facts)] }), forum: null }).volunteers[0].state, expected);
+  }
 });
 
 test('a name cannot turn the text around it, and namesakes can be told apart', () => {

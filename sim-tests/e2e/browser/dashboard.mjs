@@ -1,10 +1,13 @@
 // An operator sets up a new server in the browser, loses it, and recovers it with the key from that page.
 // Usage: node dashboard.mjs PROGRAMS_FOLDER
 import assert from 'node:assert/strict';
+import { realpathSync } from 'node:fs';
 import { launch } from './chromium.mjs';
-import { DESKTOP, isFaultless, keyboardReachesAll, PHONE, watchForFaults } from './dashboard_checks.mjs';
+import { DESKTOP, isFaultless, keyboardReachesAll, open, PHONE, press, sees, watchForFaults } from './dashboard_checks.mjs';
+import { logsOutWhileTheHubIsDown } from './dashboard_logout.mjs';
 import { worksBehindNginx } from './dashboard_proxy.mjs';
 import { Server } from './dashboard_server.mjs';
+import { visitorsAreToldOfPausedStorage } from './paused_storage.mjs';
 import { Program } from './program.mjs';
 
 /** @typedef {import('playwright-core').Page} Page */
@@ -15,23 +18,8 @@ const VOLUNTEER = '<mark>Maya</mark>';
 const MACHINE = '<mark>attic</mark>';
 const OWNER = 'owner@example.org';
 
-/** @type {(page: Page, selector: string, hasText: string | RegExp) => Promise<void>} */
-const sees = (page, selector, hasText) => page.locator(selector).filter({ hasText }).first().waitFor();
-
-/** @type {(page: Page, name: string | RegExp) => Promise<void>} */
-const press = (page, name) => page.getByRole('button', { name, exact: true }).press('Enter');
-
 /** @type {(page: Page, name: string) => Promise<string>} */
 const valueOf = (page, name) => page.getByRole('group', { name }).locator('code').innerText();
-
-/**
- * @param {Page} page
- * @param {string} name
- */
-async function open(page, name) {
-  await page.getByRole('navigation').getByRole('link', { name }).press('Enter');
-  await sees(page, 'h1:focus', name);
-}
 
 /**
  * @param {Page} page
@@ -80,9 +68,31 @@ async function opensToAnybody(page) {
  * @param {Page} page
  * @param {Server} server
  */
+async function refusedSiteLeavesNothing(page, server) {
+  const inventory = () => [server.hubctl('accounts', 'list'), server.hubctl('ids')];
+  const before = inventory();
+  await open(page, 'Sites');
+  await page.locator('#sites-screen summary', { hasText: 'Create a site' }).click();
+  await page.getByLabel('Name of the site').fill('Orchard');
+  await page.getByLabel('Owner’s e-mail address').fill('second@example.org');
+  await press(page, 'Create the site');
+  await sees(page, '#site-form [role=alert]', 'quota sites is used up');
+  assert.deepEqual(inventory(), before);
+
+  const command = await page.locator('#site-form [role=alert] code').innerText();
+  assert.ok(command.startsWith(`hubctl --data-dir ${realpathSync(server.folder)}/server `), command);
+}
+
+/**
+ * @param {Page} page
+ * @param {Server} server
+ */
 async function raisesAQuotaAndResetsAPassword(page, server) {
   await server.hubctl('bounds', 'set', 'sites=1');
+  await refusedSiteLeavesNothing(page, server);
   await open(page, 'Overview');
+  await sees(page, '#problems', 'nobody can create a site');
+  assert.doesNotMatch(await page.locator('#problems').innerText(), /hubctl/);
   await page.getByRole('link', { name: 'Raise the quota' }).press('Enter');
   await sees(page, '#quota-about', 'It is 1 now');
   await page.getByLabel('New value').fill('50');
@@ -107,6 +117,7 @@ async function downloadsABackupThatRestores(page, server) {
   await open(page, 'Backup');
   const [download] = await Promise.all([page.waitForEvent('download'), press(page, 'Download a backup')]);
   await sees(page, '#backup-age', 'The last verified backup is');
+  await sees(page, '#backup-said', 'hubctl --data-dir NEW_FOLDER restore');
   await press(page, 'Back up now');
   await sees(page, '#daily-backups', 'Verified');
   await sees(page, '#daily-about', 'do not survive the loss of this machine');
@@ -266,11 +277,35 @@ async function isWarnedBeforeAPause(page) {
 
   await open(page, 'Overview');
   await sees(page, '#working', 'Visitors cannot share an image');
+  await sees(page, '#problems', /Hub 1’s storage is paused/);
+  assert.doesNotMatch(await page.locator('#problems').innerText(), /hubctl/);
   await isFaultless(page, DESKTOP);
   await press(page, /^Resume.*storage/);
   await sees(page, '#working', 'Yes');
   await open(page, 'Volunteers');
   await sees(page, '#peers tr', /storage.*Pause/s);
+}
+
+/**
+ * The other volunteer is drained first, so that nobody can take over the archive.
+ * @param {Page} page
+ * @param {Server} server
+ */
+async function showsAnArchiveOnlyPeerAsItIs(page, server) {
+  const { join_code: code } = JSON.parse(server.hubctl('invite', '--archive-only', '--json'));
+  server.startPeer(`loop-peer --join-token ${code}`, 'keeper');
+  const row = page.locator('#peers tr', { hasText: 'keeper' });
+  await row.filter({ hasText: /Connected.*The archive/s }).waitFor();
+  assert.deepEqual(await row.getByRole('button').allInnerTexts(), ['Drain']);
+
+  server.hubctl('peer', 'drain', 'p2');
+  page.once('dialog', (dialog) => dialog.accept());
+  await press(page, /^Drain.*keeper/);
+  await row.filter({ hasText: /Draining.*keeps the archive/s }).waitFor();
+  await press(page, /^Resume.*keeper/);
+  await row.filter({ hasText: 'Connected' }).waitFor();
+  server.hubctl('peer', 'resume', 'p2');
+  await sees(page, '#peers tr', /attic.*Connected/s);
 }
 
 /** @param {Page} page */
@@ -302,6 +337,7 @@ async function showsTwoHundredVolunteers(page) {
   const summary = await page.evaluate(async () => (await fetch('/api/summary')).json());
   const [volunteer] = summary.peers.filter((peer) => peer.anchor_of === null);
   volunteer.name = MACHINE.repeat(5);
+  summary.peers = summary.peers.filter((peer) => peer === volunteer || peer.anchor_of !== null);
   for (let at = 0; at < 199; at++) {
     summary.peers.push({ ...volunteer, peer: 100 + at, connected_to_hub: at < 20 ? null : 1 });
   }
@@ -361,19 +397,22 @@ try {
   await ownerLogsIn(await context.newPage(), account);
   await managesVolunteers(page);
   await isWarnedBeforeAPause(page);
+  await showsAnArchiveOnlyPeerAsItIs(page, server);
 
   await opensToAnybody(page);
   const visitor = await Program.arrive(new URL(account.address).origin, 'allotments');
   await visitor.says('The first message creates a forum.');
   await downloadsABackupThatRestores(page, server);
+  await visitorsAreToldOfPausedStorage(browser, server, 'allotments');
   await worksBehindNginx(browser, server);
   await visitsEachScreen(page);
   await showsTwoHundredVolunteers(page);
-  // Chromium logs the refusals of the two links and of the mistyped key.
-  assert.deepEqual(faults.splice(0), ['401 /login', '401 /login', '400 /api/archive']);
+  // Chromium logs the refusals of the two links, of the mistyped key and of the second site.
+  assert.deepEqual(faults.splice(0), ['401 /login', '401 /login', '400 /api/archive', '409 /api/site']);
 
   await losesAndRecovers(page, server);
   assert.deepEqual(faults.filter((fault) => !/net::ERR_|^503 /.test(fault)), []);
+  await logsOutWhileTheHubIsDown(page, server);
 } catch (error) {
   console.error(server.log);
   throw error;

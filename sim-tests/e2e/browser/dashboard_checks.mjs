@@ -15,6 +15,21 @@ export const DESKTOP = { colorScheme: 'light', width: 1280 };
 /** @type {Look} */
 export const PHONE = { colorScheme: 'dark', width: 320 };
 
+/** @type {(page: Page, selector: string, hasText: string | RegExp) => Promise<void>} */
+export const sees = (page, selector, hasText) => page.locator(selector).filter({ hasText }).first().waitFor();
+
+/** @type {(page: Page, name: string | RegExp) => Promise<void>} */
+export const press = (page, name) => page.getByRole('button', { name, exact: true }).press('Enter');
+
+/**
+ * @param {Page} page
+ * @param {string} name
+ */
+export async function open(page, name) {
+  await page.getByRole('navigation').getByRole('link', { name }).press('Enter');
+  await sees(page, 'h1:focus', name);
+}
+
 /**
  * Checks that axe-core finds nothing, that nothing is wider than the window, and that no name has become markup.
  * @param {Page} page

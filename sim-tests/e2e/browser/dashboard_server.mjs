@@ -86,12 +86,13 @@ export class Server {
   /**
    * @param {string} program
    * @param {string[]} options
+   * @param {string} [name] It tells several processes of one program apart.
    */
-  #spawn(program, options) {
+  #spawn(program, options, name = program) {
     // The peer stands for another machine.
     const env = { ...process.env, LOOP_MACHINE: program };
     const child = spawn(join(this.#programs, program), options, { cwd: this.folder, env, timeout: LIFETIME_MS });
-    this.#running.set(program, child);
+    this.#running.set(name, child);
     for (const output of [child.stdout, child.stderr]) {
       output.on('data', (text) => { this.log += text; });
     }
@@ -136,10 +137,18 @@ export class Server {
     return line.slice(line.indexOf('http'));
   }
 
-  async restartWithMail() {
+  async stop() {
     await kill(this.#running.get('loop-hub'));
-    this.#hubOptions.push(...await this.#mailOptions());
+  }
+
+  async startAgain() {
     await this.#startHub('Ready.');
+  }
+
+  async restartWithMail() {
+    await this.stop();
+    this.#hubOptions.push(...await this.#mailOptions());
+    await this.startAgain();
   }
 
   /**
@@ -149,7 +158,7 @@ export class Server {
   startPeer(command, name) {
     const [program, ...options] = command.split(' ');
     assert.equal(program, 'loop-peer');
-    this.#spawn(program, [...options, '--data-dir', 'peer', '--name', name]);
+    this.#spawn(program, [...options, '--data-dir', `peer-${this.#running.size}`, '--name', name], name);
   }
 
   /** @param {string[]} words */

@@ -3,6 +3,9 @@
 //! Each hub knows the cookies of all others, because they have the same token. So one log-in is enough for all that a browser reaches
 //! by one host's name: behind a balancer, through a tunnel, or at several ports of a machine. A cookie names its [`Login`], which a
 //! logout or a rotation can end before its time.
+//!
+//! No script can delete that cookie. So that a logout needs no hub, the page sets a second cookie, the *logout mark*. The next hub that
+//! sees the mark ends the logins that come with it. Only a new login removes the mark.
 
 use http::HeaderMap;
 use loop_net::{passes::Passes, secret::Secret};
@@ -15,6 +18,8 @@ const PASS_S: u64 = 12 * 3600;
 /// another group, whose cookie must not take this one's place.
 const NAME: &str = "operator-";
 const NOTE_BYTES: usize = size_of::<u128>();
+/// So many characters tell the logout marks of different clusters apart.
+const MARK_CHARACTERS: usize = 12;
 
 /// Lets browsers in.
 pub struct Door(Passes);
@@ -39,6 +44,28 @@ impl Door {
         let cookies = shim::cookies(headers);
         let passes = cookies.beginning(NAME).filter_map(|(_, pass)| self.0.read(pass, now));
         passes.map(|(until_s, note)| (login(u128::from_be_bytes(note)), until_s)).collect()
+    }
+
+    /// Returns the name of the logout mark, which all hubs with this token share.
+    pub fn logout_mark(&self) -> String {
+        let expired = self.0.make(0);
+        let code: String = expired.expose().chars().rev().take(MARK_CHARACTERS).collect();
+        format!("logged-out-{code}")
+    }
+
+    /// Returns whether a browser shows the logout mark.
+    pub fn is_marked(&self, headers: &HeaderMap) -> bool {
+        shim::cookies(headers).beginning(&self.logout_mark()).next().is_some()
+    }
+
+    /// Returns the cookies that remove a browser's logout mark, together with the logins that it has ended.
+    pub fn unmark(&self, headers: &HeaderMap, now: u64, is_secure: bool) -> Vec<String> {
+        if !self.is_marked(headers) {
+            return Vec::new();
+        }
+        let mut cookies = self.forget(headers, now, is_secure);
+        cookies.push(set_cookie(&self.logout_mark(), "", 0, is_secure));
+        cookies
     }
 
     /// What a browser is told so that no hub knows it any more.
@@ -92,6 +119,14 @@ mod tests {
         assert!(here.knows(&browser, NOW) && there.knows(&browser, NOW + PASS_S - 1));
         assert!(!there.knows(&browser, NOW + PASS_S) && !of_others.knows(&browser, NOW));
         assert!(!here.knows(&showing(&["operator-1270019180="]), NOW), "anybody can make up a cookie");
+    }
+
+    #[test]
+    fn a_logout_mark_holds_for_all_hubs_of_a_group_and_for_no_others() {
+        let browser = showing(&[&format!("{}=1", door("token").logout_mark())]);
+        assert!(door("token").is_marked(&browser));
+        assert!(!door("another token").is_marked(&browser));
+        assert!(door("another token").unmark(&browser, NOW, false).is_empty());
     }
 
     #[test]

@@ -118,6 +118,11 @@ fn describe(cluster: &Snapshot, change: &Change<'_>) -> (Level, String) {
         Change::Hub(hub, HubChange::Lost) => (Warning, format!("Hub {hub} has stopped answering.")),
         Change::Hub(hub, HubChange::Back) => (Good, format!("Hub {hub} is back.")),
         Change::Hub(hub, HubChange::Left) => (Info, format!("Hub {hub} has left the cluster.")),
+        Change::Peer(peer, PeerChange::State(PeerState::Paused))
+            if cluster.peers.get(&peer).is_some_and(|info| info.archive_only) =>
+        {
+            (Info, format!("{} is in service again.", peer_name(cluster, peer)))
+        }
         Change::Peer(peer, change) => describe_peer(&peer_name(cluster, peer), change),
         Change::MoveBegun(info) => {
             (Info, format!("Forum {} is being {}.", info.forum_id, movement(cluster, info)))
@@ -137,7 +142,7 @@ fn describe_peer(name: &str, change: PeerChange<'_>) -> (Level, String) {
         PeerChange::Away => (Level::Warning, format!("{name} has gone offline.")),
         PeerChange::Back { hub } => (Level::Good, format!("{name} has connected to hub {hub}.")),
         PeerChange::State(PeerState::Draining) => {
-            (Level::Info, format!("{name} is handing over its forums."))
+            (Level::Info, format!("{name} is handing over what it stores."))
         }
         PeerChange::State(state) => (Level::Info, format!("{name} is now {}.", state.word())),
         PeerChange::Suspended { .. } => (Level::Warning, format!("{name} was suspended for a wrong answer.")),

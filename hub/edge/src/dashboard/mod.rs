@@ -31,6 +31,7 @@ use http::{
     request::Parts,
 };
 use hyper::body::Incoming;
+use loop_atomjump::escape::attr;
 use loop_net::{admin_token::SCHEME, places::Places, proxies::TrustedProxies, secret::Secret, tls::GroupKey};
 use loop_proto::{
     ids::ForumKey,
@@ -101,6 +102,8 @@ pub struct Dashboard {
     places: Arc<Places>,
     bodies: Bodies,
     backups: Option<Arc<dyn Backups>>,
+    /// With this beginning, a command reaches this hub from any folder of its machine.
+    hubctl: String,
     /// The last download was of a verified backup, and no browser has said yet that it has all of it.
     has_unconfirmed_backup: AtomicBool,
     down: CancellationToken,
@@ -131,6 +134,7 @@ impl Dashboard {
             places,
             bodies,
             backups: None,
+            hubctl: "hubctl".to_owned(),
             has_unconfirmed_backup: AtomicBool::new(false),
             down,
         }
@@ -140,6 +144,12 @@ impl Dashboard {
     #[must_use]
     pub fn with_backups(self, backups: Arc<dyn Backups>) -> Self {
         Self { backups: Some(backups), ..self }
+    }
+
+    /// Sets how the commands begin that the page shows.
+    #[must_use]
+    pub fn with_hubctl(self, hubctl: String) -> Self {
+        Self { hubctl, ..self }
     }
 
     /// Returns the task that records events and the charts' samples, also while no page is open.
@@ -152,6 +162,9 @@ impl Dashboard {
     /// Answers one request.
     pub async fn answer(&self, request: Request<Incoming>) -> Answer {
         let (parts, body) = request.into_parts();
+        if self.door.is_marked(&parts.headers) {
+            self.end_logins(&parts).await;
+        }
         match parts.method {
             Method::GET | Method::HEAD => self.show(&parts).await,
             Method::POST => {
@@ -184,7 +197,10 @@ impl Dashboard {
             return refusal;
         }
         match path {
-            "/" => page(StatusCode::OK, PAGE),
+            "/" => {
+                let html = PAGE.replace("{{logout-mark}}", &self.door.logout_mark());
+                page(StatusCode::OK, html.replace("{{hubctl}}", &attr(&self.hubctl)))
+            }
             "/script.js" => assets::asset(path, Bytes::from_static(SCRIPT.as_bytes())).answer(&parts.headers),
             "/erasure.js" => assets::asset(path, Bytes::from_static(ERASURE_SCRIPT)).answer(&parts.headers),
             "/api/summary" => answer::json(StatusCode::OK, self.newest.get(&*self.desk).await),
@@ -210,14 +226,16 @@ impl Dashboard {
     async fn take(&self, parts: &Parts, form: &[u8]) -> Answer {
         let said = Params::parse(b"", form, Limits::default()).unwrap_or_default();
         let path = parts.uri.path();
-        if path == "/login" {
-            return self.log_in(parts, &said);
+        match path {
+            "/login" => return self.log_in(parts, &said),
+            // The logout mark may have ended the login already.
+            "/logout" => return self.log_out(parts).await,
+            _ => {}
         }
         if let Some(refusal) = self.refusal(parts) {
             return refusal;
         }
         match path {
-            "/logout" => self.log_out(parts).await,
             "/api/forum" => self.forum(said.get("name").unwrap_or_default()),
             "/api/erasure" => {
                 match async { self.desk.erasure(orders::erasure(&parts.headers, form)?).await }.await {
@@ -362,12 +380,12 @@ impl Dashboard {
     }
 
     fn let_in(&self, parts: &Parts) -> Answer {
-        go_home([self.door.cookie(
-            self.desk.setup().map(|setup| setup.begin_login()).unwrap_or_default(),
-            authority(parts),
-            self.env.unix_seconds(),
-            base_url::is_https(parts, &self.proxies),
-        )])
+        let now = self.env.unix_seconds();
+        let is_secure = base_url::is_https(parts, &self.proxies);
+        let login = self.desk.setup().map(|setup| setup.begin_login()).unwrap_or_default();
+        let mut cookies = self.door.unmark(&parts.headers, now, is_secure);
+        cookies.push(self.door.cookie(login, authority(parts), now, is_secure));
+        go_home(cookies)
     }
 
     /// Whether whoever sends this request would be an operator if they showed the token with it, as programs do.
@@ -380,11 +398,15 @@ impl Dashboard {
         self.desk.admits(&request)
     }
 
-    async fn log_out(&self, parts: &Parts) -> Answer {
+    async fn end_logins(&self, parts: &Parts) {
         if let Some(setup) = self.desk.setup() {
             join_all(self.logins(parts).into_iter().map(|(login, until_s)| setup.end_login(login, until_s)))
                 .await;
         }
+    }
+
+    async fn log_out(&self, parts: &Parts) -> Answer {
+        self.end_logins(parts).await;
         let now = self.env.unix_seconds();
         go_home(self.door.forget(&parts.headers, now, base_url::is_https(parts, &self.proxies)))
     }

@@ -225,6 +225,8 @@ fn peer_of(peer: &v1::PeerInfo) -> Value {
         "is_short_of_disk": peer.disk_short,
         "anchor_of": (peer.anchor_of > 0).then_some(peer.anchor_of),
         "archive_only": peer.archive_only,
+        "keeps_archive": peer.keeps_archive,
+        "files_to_move": peer.files_to_move,
     })
 }
 

@@ -60,7 +60,8 @@ pub(super) async fn peers(cx: &AdminContext) -> Vec<v1::PeerInfo> {
 pub(super) fn peers_without_figures(cx: &AdminContext) -> Vec<v1::PeerInfo> {
     let present: BTreeMap<PeerId, PeerLocation> = cx.mesh.presence.everyone().into_iter().collect();
     let own = cx.mesh.group.own_id();
-    let describe = |peer: &Peer| v1::PeerInfo {
+    let describe = |state: &HubState, peer: &Peer| v1::PeerInfo {
+        archive_only: state.is_archive_only(peer.id),
         peer_id: peer.id.get(),
         name: peer.name.clone(),
         connected_to: present.get(&peer.id).map(|at| at.hub(own)),
@@ -69,7 +70,7 @@ pub(super) fn peers_without_figures(cx: &AdminContext) -> Vec<v1::PeerInfo> {
         breaches: peer.breach.map_or(0, |breach| breach.count),
         ..Default::default()
     };
-    cx.log.read(|state| state.peers().map(describe).collect())
+    cx.log.read(|state| state.peers().map(|peer| describe(state, peer)).collect())
 }
 
 fn peer_info(
@@ -216,14 +217,19 @@ pub(super) fn forum(cx: &AdminContext, request: v1::ShowForumRequest) -> Result<
 pub(super) async fn titles(cx: &AdminContext, forum_ids: Vec<u32>) -> Vec<v1::ForumTitle> {
     let deadline = Instant::now() + TITLES_WITHIN;
     let look_up = |forum_id| async move {
-        let title = cx.chat.title(ForumId::new(forum_id)?, deadline).await?;
-        let path = cx.log.read(|state| {
-            let key = state.forum(ForumId::new(forum_id)?)?.key;
+        let forum = ForumId::new(forum_id)?;
+        let in_site = cx.log.read(|state| {
+            let key = state.forum(forum)?.key;
             let site = state.sites().of_forum(key)?;
             let name = &state.sites().forum(site, key)?.name;
-            Some(name.strip_prefix(&site.site_id()).unwrap_or(name).to_owned())
+            let path = name.strip_prefix(&site.site_id()).unwrap_or(name).to_owned();
+            let settings = state.sites().site(site).and_then(|record| record.settings.as_ref());
+            Some((settings.map(|settings| settings.name.clone()), path))
         });
-        (!title.is_empty()).then(|| v1::ForumTitle { forum_id, title, path: path.unwrap_or_default() })
+        let (site_name, path) = in_site.unwrap_or_default();
+        // Only peers store the title. While they are away, the site's name stands in for it.
+        let title = cx.chat.title(forum, deadline).await.or(site_name)?;
+        (!title.is_empty()).then_some(v1::ForumTitle { forum_id, title, path })
     };
     let lookups = stream::iter(forum_ids).take(TITLES_MAX).map(look_up);
     lookups.buffer_unordered(TITLES_AT_ONCE).filter_map(ready).collect().await

@@ -1,10 +1,10 @@
 // Shows the copies of the archive, and the daily backups, and makes or downloads a new one.
 import { byId, saveFile } from '../../chat/view/dom.js';
 import { Poll, ask, order, orderFile } from '../api.js';
-import { nameOf } from '../state.js';
+import { nameOf, readable } from '../state.js';
 import { fillTable } from '../table.js';
 import { onSubmit, setSentence, setText } from '../widgets.js';
-import { dateAndTime, duration, size, withNames } from '../words.js';
+import { dateAndTime, duration, size } from '../words.js';
 import { renderArchiveForm } from './archive-form.js';
 
 /** @type {Record<string, import('../words.js').Status>} */
@@ -28,7 +28,7 @@ function copyRow(copy, hasQuorum) {
   const status = hasQuorum ? CONDITIONS[copy.condition] ?? { text: copy.condition } : UNKNOWN;
   const cells = [
     nameOf(copy.peer),
-    { ...status, note: copy.failure || status.note },
+    { ...status, note: readable(copy.failure).replaceAll('`', '') || status.note },
     copy.at_ms ? dateAndTime(copy.at_ms) : '–',
     size(copy.bytes),
   ];
@@ -87,7 +87,8 @@ onSubmit('backup-form', async () => {
   const file = await orderFile('api/backup').finally(() => setText('backup-said', ''));
   const name = `loop-backup-${new Date().toISOString().slice(0, 'YYYY-MM-DD'.length)}.tar`;
   saveFile(name, file.type, file);
-  setSentence('backup-said', `Your browser saves ${size(file.size)} as ${name}. To restore it, start a new hub with \`--await-restore\`, and run \`hubctl restore ${name}\`.`);
+  setSentence('backup-said', `Your browser saves ${size(file.size)} as ${name}. To restore it, start a new hub with `
+    + `\`--await-restore --data-dir NEW_FOLDER\`, and run \`hubctl --data-dir NEW_FOLDER restore ${name}\`.`);
   await order('api/backup/received', {});
 });
 
@@ -96,7 +97,7 @@ export const backupScreen = {
   polls: [dailyPoll],
   render(summary) {
     const { archive, backup_age_ms: age } = summary;
-    setSentence('backup-loss', withNames(summary.overview.loss, summary.peers));
+    setSentence('backup-loss', summary.overview.loss);
     renderArchiveForm(summary);
     fillTable('archive-copies', archive.copies.map((copy) => copyRow(copy, Boolean(summary.health?.quorum))));
     byId('archive-invite').hidden = !archive.on || archive.copies.length > 0;

@@ -132,6 +132,6 @@ export const forumsScreen = {
     fillTable('forums', page.forums.map(forumRow));
     byId('forums-next').hidden = !page.more || Boolean(filter.busiest);
     renderMoves(summary);
-    renderPlan(summary);
+    renderPlan();
   },
 };

@@ -1,4 +1,5 @@
 // Lists the hubs and their duties, and shows all charts and the mail of the one that serves this page.
+import { readable } from '../state.js';
 import { fillTable } from '../table.js';
 import { setText } from '../widgets.js';
 import { capitalized, count, duration, size } from '../words.js';
@@ -78,7 +79,7 @@ function dutyRow(duty) {
       `Hub ${duty.hub}`,
       DUTY_STATES[duty.state] ?? duty.state,
       ago(duty.success_age_ms),
-      { text: ago(duty.error_age_ms), note: duty.last_error.replaceAll('`', '') },
+      { text: ago(duty.error_age_ms), note: readable(duty.last_error).replaceAll('`', '') },
     ],
   };
 }

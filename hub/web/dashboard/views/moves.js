@@ -1,10 +1,10 @@
 // Shows the copies that are being moved, and the moves that the hubs plan.
 import { byId } from '../../chat/view/dom.js';
 import { ask, order, Poll } from '../api.js';
-import { changed, nameOf, titleOf } from '../state.js';
+import { changed, nameOf, readable, titleOf } from '../state.js';
 import { fillTable } from '../table.js';
 import { attempt, setSentence } from '../widgets.js';
-import { capitalized, size, withNames } from '../words.js';
+import { capitalized, size } from '../words.js';
 
 /**
  * @typedef {import('../types.js').Summary} Summary
@@ -53,7 +53,7 @@ export function renderMoves({ migrations, more_migrations: hasMore }) {
       titleOf(move.forum),
       { text: route(move.replaces, move.target), note: move.replaces === null ? 'gets an additional copy' : '' },
       { text: STAGES[move.stage] ?? capitalized(move.stage), note: progressOf(move), tone: move.stage === 'draining' ? 'good' : 'idle' },
-      move.waits_for || '–',
+      capitalized(readable(move.waits_for)) || '–',
     ],
   })));
   const none = migrations.length ? '' : 'No forum is being moved.';
@@ -68,11 +68,10 @@ function blockedRow({ forum, needs, obstacles, others }) {
   const reasons = obstacles.map(({ peer, why }) => `${nameOf(peer)} ${why}`);
   if (others) reasons.push(`${others} more cannot`);
   const why = reasons.join(', ') || 'There is no other machine.';
-  return { key: `${forum} ${needs}`, cells: [titleOf(forum), capitalized(needs), { text: 'Not possible', tone: 'warn' }, why] };
+  return { key: `${forum} ${needs}`, cells: [titleOf(forum), capitalized(readable(needs)), { text: 'Not possible', tone: 'warn' }, why] };
 }
 
-/** @param {Summary} summary */
-export function renderPlan({ peers }) {
+export function renderPlan() {
   byId('plan-card').hidden = !plan?.steps.length && !plan?.blocked.length;
   if (!plan) return;
 
@@ -82,7 +81,7 @@ export function renderPlan({ peers }) {
       titleOf(step.forum),
       { text: STEPS[step.what] ?? step.what, note: route(step.replaces, step.peer) },
       step.held_back ? 'Later' : 'Now',
-      capitalized(withNames(step.why, peers)),
+      capitalized(readable(step.why)),
     ],
   }));
   fillTable('plan', [...steps, ...plan.blocked.map(blockedRow)]);

@@ -1,8 +1,8 @@
 // The first screen: whether the server works, what a loss would cost, what to do next, and what has happened.
 import { byId, h } from '../../chat/view/dom.js';
-import { state, titleOf } from '../state.js';
+import { readable, state, titleOf } from '../state.js';
 import { redraw, sentence, setSentence, setText } from '../widgets.js';
-import { capitalized, count, dateAndTime, withNames } from '../words.js';
+import { capitalized, count, dateAndTime } from '../words.js';
 import { chartsPoll, MAIN_MEASURES } from './charts.js';
 import { chooseForum, picturePolls, renderPicture } from './cluster.js';
 import { renderProblems } from './problems.js';
@@ -49,7 +49,7 @@ export function verdictOf({ overview, health }) {
 function showAnswer(id, { text, tone }, explanation) {
   setText(`${id}-headline`, text);
   byId(`${id}-headline`).className = tone ? `headline status ${tone}` : 'headline';
-  setSentence(id, withNames(explanation, state.summary?.peers ?? []));
+  setSentence(id, explanation);
 }
 
 /** @param {Summary} summary */
@@ -109,9 +109,9 @@ export const overviewScreen = {
     renderPicture(summary);
     renderProblems(summary);
 
-    const steps = (overview.encryption ?? []).map((step) => withNames(step, summary.peers));
+    const steps = overview.encryption ?? [];
     byId('encryption-card').hidden = !steps.length;
-    redraw(byId('encryption'), steps, () => steps.map((step) => h('li', {}, ...sentence(step))));
+    redraw(byId('encryption'), steps.map(readable), () => steps.map((step) => h('li', {}, ...sentence(step))));
 
     setText('figures', [count(overview.sites, 'site'), count(summary.forums, 'forum'), count(overview.volunteers, 'volunteer')].join(' · '));
     redraw(byId('events'), events, () => (events.length ? events.map(drawEvent) : [h('li', { className: 'dim' }, 'Nothing has happened yet.')]));

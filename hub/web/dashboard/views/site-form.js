@@ -59,7 +59,7 @@ onSubmit('site-form', async (form) => {
     content.push(copyField('Owner’s password', password), h('p', {}, 'Save this password or pass it on now. It is shown only once.'));
     content.push(logInLink(`${address}#${site.id}/welcome`, { email: owner, password }));
   } else if (link) {
-    content.push(h('p', {}, 'An account has this address, but anybody may have made it. So the site has no owner until they follow this link.'));
+    content.push(h('p', {}, 'The site has no owner until they follow this link. There they log in, or choose a password.'));
     content.push(copyField('Owner’s link', link), h('p', {}, 'Pass it on now. It is shown only once, and works once, within a week.'));
   } else {
     content.push(h('p', {}, 'This address has a confirmed account, whose password stays the same.'));

@@ -1,7 +1,7 @@
 // Lists the machines that store forums, with buttons to pause and drain them, and their wrong answers.
 import { byId, inputById } from '../../chat/view/dom.js';
 import { order } from '../api.js';
-import { changed, nameOf, titleOf } from '../state.js';
+import { changed, nameOf, readable, titleOf } from '../state.js';
 import { fillTable } from '../table.js';
 import { attempt, setSentence, setText } from '../widgets.js';
 import { count, dateAndTime, isolated, peerStatus, size } from '../words.js';
@@ -25,6 +25,12 @@ const ORDERS = {
   draining: { Resume: 'active' },
 };
 
+/**
+ * An archive-only peer is in service while its state is `paused`, and a pause would change nothing.
+ * @type {typeof ORDERS}
+ */
+const ARCHIVE_ONLY_ORDERS = { paused: { Drain: 'draining' }, draining: ORDERS.draining };
+
 let showsAll = false;
 
 /**
@@ -39,7 +45,7 @@ async function isConfirmed(peer, state) {
   const { clauses } = await order('api/peer/preview', { peer, state });
   if (state === 'paused' && !clauses.length) return true;
 
-  const question = state === 'paused' ? `Pause ${nameOf(peer)}?` : `Move all forums from ${nameOf(peer)} to other machines?`;
+  const question = state === 'paused' ? `Pause ${nameOf(peer)}?` : `Move all that ${nameOf(peer)} stores to other machines?`;
   const warnings = clauses.map((clause) => `Visitors then cannot ${clause}.`);
   return confirm([question, ...warnings, '“Resume” stops this.'].join(' '));
 }
@@ -60,13 +66,15 @@ function peerRow(peer) {
   const owner = peer.anchor_of === null ? isolated(peer.owner) : 'Built in';
   const forums = count(peer.forums, 'forum') + (peer.joining ? `, ${peer.joining} arriving` : '');
   const listForums = () => location.assign(`#/forums?peer=${peer.peer}`);
+  const archive = peer.keeps_archive ? 'The archive' : 'Nothing';
+  const orders = (peer.archive_only ? ARCHIVE_ONLY_ORDERS : ORDERS)[peer.state] ?? {};
   const cells = [
     { text: name, note: peer.archive_only ? `${owner} · archive only` : owner },
     peerStatus(peer),
-    [{ text: forums, subject: `on ${name}`, run: listForums }],
+    peer.archive_only ? archive : [{ text: forums, subject: `on ${name}`, run: listForums }],
     peer.free_bytes === null ? '–' : { text: `${size(peer.free_bytes)} free`, note: `${size(peer.disk_bytes)} used` },
     { text: `p${peer.peer}, primary of ${peer.primaries}`, note: `${count(peer.requests_per_minute, 'request')} a minute` },
-    Object.entries(ORDERS[peer.state] ?? {}).map(([text, state]) => ({ text, subject: name, run: () => setPeerState(peer.peer, state) })),
+    Object.entries(orders).map(([text, state]) => ({ text, subject: name, run: () => setPeerState(peer.peer, state) })),
   ];
   return { key: peer.peer, cells };
 }
@@ -114,7 +122,7 @@ function renderEvidence({ evidence, more_evidence: hasMore }) {
     key: `${found.peer} ${found.forum} ${found.rule} ${found.details}`,
     cells: [
       { text: nameOf(found.peer), note: found.forum === null ? '' : titleOf(found.forum) },
-      { text: found.rule, note: found.details },
+      { text: found.rule, note: readable(found.details) },
       found.against.map(nameOf).join(', ') || '–',
       found.proven ? { text: 'Suspended', tone: 'bad' } : { text: 'Open', note: 'Nobody can tell yet who is right.', tone: 'warn' },
       { text: dateAndTime(found.at_ms), note: count(found.times, 'time') },
