@@ -270,11 +270,14 @@ const WORDS_OF_OLDER_HUBS = [['NO_PEER', /no peer that holds/], ['PENDING', /whe
 /** @param {Pick<Answer, 'sentence' | 'reason'>} answer */
 const reasonOf = (answer) => answer.reason || (WORDS_OF_OLDER_HUBS.find(([, words]) => words.test(answer.sentence))?.[0] ?? '');
 
+/** @type {Record<string, 'deserted' | 'unstored'>} */
+const OUTAGES = { NO_PEER: 'deserted', PENDING: 'deserted', NO_STORAGE: 'unstored', DISK_FULL: 'unstored' };
+
 /**
  * The name of the text for an answer that served nothing. The hub's own sentences are in English only.
  * @param {Pick<Answer, 'sentence' | 'reason'>} answer
  */
-export const outageOf = (answer) => (['NO_PEER', 'PENDING'].includes(reasonOf(answer)) ? 'deserted' : 'unserved');
+export const outageOf = (answer) => OUTAGES[reasonOf(answer)] ?? 'unserved';
 
 /** @param {Answer} answer */
 export const isAfterUpgrade = (answer) => reasonOf(answer) === 'UPGRADING';

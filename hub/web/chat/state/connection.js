@@ -3,7 +3,7 @@
 import { Signal } from '../core/signal.js';
 import { isAfterUpgrade, outageOf } from './api.js';
 
-/** @typedef {'connecting' | 'connected' | 'slow' | 'offline' | 'unserved' | 'deserted' | 'moving'} ConnectionState */
+/** @typedef {'connecting' | 'connected' | 'slow' | 'offline' | 'unserved' | 'deserted' | 'unstored' | 'moving'} ConnectionState */
 
 let troubleSince = Date.now();
 

@@ -112,12 +112,12 @@ function toJpeg(image, widthMax, quality) {
 
 /**
  * @param {Upload} upload
- * @param {number} [waitSeconds]
+ * @param {import('../state/api.js').Answer} [answer]
  */
-function sendLater(upload, waitSeconds = 0) {
-  upload.pauseMs = nextPause(upload.pauseMs, waitSeconds);
+function sendLater(upload, answer) {
+  upload.pauseMs = nextPause(upload.pauseMs, answer?.waitSeconds ?? 0);
   upload.timer = later(send, upload.pauseMs, upload);
-  show(upload, h('span', { className: 'waits' }, text('picture-waits')));
+  show(upload, h('span', { className: 'waits' }, text(answer?.reason === 'NO_STORAGE' ? 'unstored' : 'picture-waits')));
   connection.failed.emit();
 }
 
@@ -134,7 +134,7 @@ function send(upload) {
     if (answer.value?.url) {
       showPreview(Object.assign(upload, { url: answer.value.url }));
     } else if (isRetryable(answer.status) && answer.waitSeconds > 0 && answer.waitSeconds <= SOON_SECONDS) {
-      sendLater(upload, answer.waitSeconds);
+      sendLater(upload, answer);
     } else {
       fail(upload, refusalOf(answer));
     }
