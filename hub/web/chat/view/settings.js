@@ -75,7 +75,7 @@ function followAccess() {
 }
 
 /** Returns whether the visitor has written without an account. The browser may be shared, so a login asks whether that was them. */
-const isGuestWithMessages = () => account.user > 0 && !account.standing?.email && !site.status.signed_in && (!site.isAtDesk() || site.status.has_conversation);
+const isGuestWithMessages = () => account.user > 0 && !account.standing?.email && !site.status.signed_in && (!site.isAtDesk() || Boolean(site.status.has_conversation));
 
 function show() {
   const { standing } = account;
