@@ -244,8 +244,25 @@ async function asksOutsideTheHours({ line }, day) {
   await chat.locator('#message').fill('Do you ship?');
   await chat.locator('#message').press('Enter');
   await chat.locator('#contact-email').waitFor();
+  await seesNewestBesideKeyboard(page, chat);
   await chat.locator('#close').click();
   return page;
+}
+
+/** A phone's keyboard leaves a low window, upright or sideways, and the desk has two notices above its field. */
+async function seesNewestBesideKeyboard(page, chat) {
+  const size = page.viewportSize();
+  await chat.locator('#messages .words').waitFor();
+  for (const [width, height] of [[375, 340], [667, 240]]) {
+    await page.setViewportSize({ width, height });
+    const frame = await (await page.locator('iframe').elementHandle()).contentFrame();
+    await frame.waitForFunction((expected) => {
+      const [words, list, send] = ['#messages > li:last-child .words', '#scroller', '#send'].map((one) => document.querySelector(one).getBoundingClientRect());
+      return innerHeight === expected && words.top >= list.top && words.bottom <= list.bottom && send.bottom <= innerHeight;
+    }, height);
+    await chat.locator('#notices[tabindex="0"]').waitFor();
+  }
+  await page.setViewportSize(size);
 }
 
 async function answersFromTheKeyboard({ page }, visitor) {

@@ -4,6 +4,35 @@ import assert from 'node:assert/strict';
 const LONG_AGO = 32; // more than a hub gives at first
 const BUDGET = 75_000; // bytes, compressed
 
+/** A search result leads to its message, which the list does not have yet. */
+async function followsResults(ann) {
+  const result = (words) => ann.place.locator('#found > li').filter({ hasText: words });
+  const showsAmongNeighbours = async (list, number) => {
+    const item = (step) => ann.place.locator(`${list} > li`).filter({ hasText: `number ${number + step}.` });
+    await item(0).and(ann.place.locator(':focus-within')).waitFor();
+    for (const step of [-1, 0, 1]) {
+      const { y, height } = await item(step).locator('.words').boundingBox();
+      assert.ok(y >= 0 && y + height <= ann.page.viewportSize().height, `${list}, ${number + step}`);
+    }
+  };
+
+  // Where the list cannot reach the message, its neighbours take the place of the results.
+  const olderPages = /before=.*limit=500/;
+  await ann.page.route(olderPages, (route) => route.abort());
+  await ann.comesToFront();
+  await ann.looksFor('"number 3."');
+  await result('number 3.').locator('.words').click();
+  await result('number 4.').waitFor();
+  await showsAmongNeighbours('#found', 3);
+  await ann.page.unroute(olderPages);
+
+  await result('number 2.').locator('button.link').press('Enter');
+  await showsAmongNeighbours('#messages', 2);
+  await ann.looksFor('"number 20."');
+  await result('number 20.').locator('.words').click();
+  await showsAmongNeighbours('#messages', 20);
+}
+
 export default async (person) => {
   const [ann, ben] = [await person('Ann'), await person('Ben')];
   await ben.open(2);
@@ -61,4 +90,5 @@ export default async (person) => {
   await ben.say('while she was away');
   await ann.open(3);
   await ann.sees('while she was away');
+  await followsResults(ann);
 };

@@ -22,7 +22,7 @@ const BASIC_STORIES: [&str; 2] = ["embed", "post_and_read"];
 /// Those that take longest begin first.
 /// Those that kill hubs or peers are told alone.
 const STORIES: [&str; 4] = [
-    "unread,long_chat,site,busy,staff,as_typed,accessible,widget,erasure,account,conversation,input,front_page,owners,typing,whisper,drafts,forum_password,picture,reading,policy,direct_messages",
+    "unread,long_chat,site,busy,staff,as_typed,accessible,widget,widget_visitor,erasure,account,conversation,input,front_page,owners,typing,whisper,drafts,forum_password,picture,reading,policy,direct_messages",
     "all_hubs_away",
     "deserted",
     "hub_gone",
