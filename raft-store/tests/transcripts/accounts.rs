@@ -7,7 +7,9 @@ use loop_proto::{
     v1::{self, RejectionCode, command::Body, fact::Kind as FactKind, outcome::Kind},
 };
 use loop_raft_store::machine::{
-    Bounds, Hosting, HubState, level,
+    Bounds, Hosting, HubState,
+    heirs::GUESTS_MAX,
+    level,
     sessions::PORTIONS,
     sites::{Entry, Value},
     snapshot,
@@ -149,6 +151,36 @@ impl Hubs {
     fn is_shut_out(&self, session: &str, forum: u32) -> bool {
         let session = self.state.session(session).map(|session| session.as_ref());
         self.state.is_shut_out(session, ForumId::new(forum).unwrap())
+    }
+}
+
+#[test]
+fn an_account_inherits_a_limited_number_of_guests_and_no_other_account() {
+    let mut hubs = Hubs::new();
+    let forum = hubs.open_forum(b"lobby");
+    let ann = hubs.log_in("ann", ANN, "hash", true).unwrap();
+    let log_in = |hubs: &mut Hubs, session: &str| {
+        let log_in = v1::LogIn {
+            session_id: session.to_owned(),
+            email: ANN.to_owned(),
+            password: "hash".to_owned(),
+            inherits: true,
+            ..Default::default()
+        };
+        hubs.told(Body::LogIn(log_in)).unwrap();
+    };
+    hubs.log_in("ben", "ben@example.org", "hash", true).unwrap();
+    log_in(&mut hubs, "ben");
+
+    let mut guests = Vec::new();
+    for number in 0..=GUESTS_MAX {
+        let session = format!("guest{number}");
+        guests.push(hubs.write(&session, forum).user_id);
+        log_in(&mut hubs, &session);
+    }
+    let read = snapshot::decode(&snapshot::encode(&hubs.state)).unwrap();
+    for state in [&hubs.state, &read] {
+        assert_eq!(state.guests_in(None, ann).ids(), &guests[..GUESTS_MAX]);
     }
 }
 

@@ -175,6 +175,11 @@ impl World {
             .for_each(|talk| talk.holder = heir.id);
         let has_own_ban = Some(heir.id) != guest && self.bans.iter().any(|ban| ban.id == heir.id);
         self.bans.iter_mut().filter(|ban| Some(ban.id) == guest && !has_own_ban).for_each(|ban| *ban = heir);
+        // A ban that cannot move still covers the guest's account.
+        let left_behind = self.bans.iter_mut().filter(|ban| Some(ban.id) == guest);
+        left_behind
+            .filter(|_| IDENTITIES[identity].contains('@'))
+            .for_each(|ban| ban.identity = heir.identity);
         Ok(format!("browser {at} goes from {guest:?} to {heir:?}"))
     }
 
