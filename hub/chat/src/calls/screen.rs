@@ -5,7 +5,7 @@ use std::time::Duration;
 use loop_hub_consensus::log::ProposeError;
 use loop_hub_gateway::{CallError, write::Write};
 use loop_proto::{
-    ids::{ForumKey, RequestId},
+    ids::RequestId,
     sites::{Denial, Scope},
     v1::{self, RejectionCode, command::Body},
 };
