@@ -5,6 +5,7 @@ import { isBrandNew } from './checklist.js';
 import { isLoggedOut, openLoginPage } from './logout.js';
 import { hubctl, onChange, state } from './state.js';
 import { backupScreen } from './views/backup.js';
+import { erasureScreen } from './views/erasure.js';
 import { forumsScreen } from './views/forums.js';
 import { hubsScreen } from './views/hubs.js';
 import { overviewScreen, verdictOf } from './views/overview.js';
@@ -25,8 +26,7 @@ const SCREENS = {
   forums: forumsScreen,
   backup: backupScreen,
   hubs: hubsScreen,
-  // `erasure.js` runs this screen.
-  erasure: { render() {}, polls: [] },
+  erasure: erasureScreen,
 };
 
 let current = 'overview';

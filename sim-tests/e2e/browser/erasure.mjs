@@ -16,7 +16,7 @@ async function takeDown(operator, link) {
   await page.locator('#erase-said').filter({ hasText: /would erase 1 message.*an insult/ }).waitFor();
   await page.locator('#erase-confirm').click();
   await page.locator('#erase-said').filter({ hasText: /^Erased/ }).waitFor();
-  await page.locator('#erasure-log').filter({ hasText: /message \d+ in f\d+/ }).waitFor({ state: 'attached' });
+  await page.locator('#erasure-log').filter({ hasText: /message \d+ in “(?!Forum \d)/ }).waitFor({ state: 'attached' });
   await page.locator('#scrub').click();
   await page.locator('#erase-said').filter({ hasText: /^Every hub/ }).waitFor();
 }

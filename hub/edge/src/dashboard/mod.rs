@@ -78,7 +78,6 @@ const STYLE: &[u8] = concat!(
 /// One script, so that no browser runs parts of two versions.
 static SCRIPT: LazyLock<String> =
     LazyLock::new(|| loop_hub_linker::link(assets::MODULES, &["dashboard/script.js"]));
-const ERASURE_SCRIPT: &[u8] = include_bytes!("../../../web/dashboard/erasure.js");
 const FAVICON: &[u8] = include_bytes!("../../../web/favicon.svg");
 
 /// The pages run a script of ours, ask this hub alone, and are nobody's to show in a frame.
@@ -202,7 +201,6 @@ impl Dashboard {
                 page(StatusCode::OK, html.replace("{{hubctl}}", &attr(&self.hubctl)))
             }
             "/script.js" => assets::asset(path, Bytes::from_static(SCRIPT.as_bytes())).answer(&parts.headers),
-            "/erasure.js" => assets::asset(path, Bytes::from_static(ERASURE_SCRIPT)).answer(&parts.headers),
             "/api/summary" => answer::json(StatusCode::OK, self.newest.get(&*self.desk).await),
             "/api/live" => self.live(parts),
             "/api/history" => answer::json(StatusCode::OK, self.recorder.history(&*self.env)),

@@ -1,4 +1,9 @@
 // The dashboard's erasures: a dry run first, then a confirmation. What the hub says is shown as text, never as markup.
+import { byId, h, inputById } from '../../chat/view/dom.js';
+import { order } from '../api.js';
+import { changed, readable } from '../state.js';
+import { messageOf, notify, redraw, textNodes } from '../widgets.js';
+import { dateAndTime } from '../words.js';
 
 /**
  * The messages of `sites.proto` that this page reads.
@@ -12,23 +17,17 @@
 const POLL_MS = 1000;
 const CACHED = ' Browsers that have shown an image may keep it in their cache for a day.';
 
-const byId = (/** @type {string} */ id) => /** @type {HTMLInputElement} */ (document.getElementById(id));
-const [kind, what, forum, said, confirmation] = ['erase-kind', 'erase-what', 'erase-forum', 'erase-said', 'erase-confirm'].map(byId);
+const [kind, what, forum, said, confirmation] = ['erase-kind', 'erase-what', 'erase-forum', 'erase-said', 'erase-confirm'].map(inputById);
 /** Counts the operator's steps, so that the answer to an earlier one is not shown. */
 let steps = 0;
+/** @type {Reply['log'] | null} */
+let log = null;
 
 /**
  * @param {object} action
  * @returns {Promise<Reply>}
  */
-async function ask(action) {
-  const body = JSON.stringify({ forum: 'erase_message' in action ? forum.value : '', action });
-  const answer = await fetch('api/erasure', { method: 'POST', headers: { 'content-type': 'application/json' }, body });
-  if (!answer.ok) {
-    throw new Error((await answer.text()).trim() || `The hub answers ${answer.status}.`);
-  }
-  return answer.json();
-}
+const ask = (action) => order('api/erasure', { forum: 'erase_message' in action ? forum.value : '', action });
 
 /**
  * Runs a step, which shows sentences for as long as `show` says that it is the newest.
@@ -42,7 +41,7 @@ async function attempt(step) {
   try {
     await step(show);
   } catch (error) {
-    show(error instanceof Error ? error.message : String(error), 'bad');
+    show(messageOf(error), 'bad');
   }
 }
 
@@ -63,27 +62,35 @@ function describe(report) {
   return `${parts.join(', ') || 'what is left'}${report.user_id ? ` of user u${report.user_id}` : ''}${report.excerpt && `: “${report.excerpt}”`}`;
 }
 
+/** @param {string[]} texts Each begins with a peer, such as `p2 (attic)`, or with a hub, such as `h1`. */
+const names = (texts) => texts.map((text) => readable(text.replace(/^(p\d+) \(.*?\)(?=$| keeps )/, '$1')));
+
 /** @param {Progress} progress */
 function describeScrub(progress) {
-  const late = [...progress.hubs, ...progress.peers, ...progress.deletions ? ['deletions that are under way'] : []];
+  const late = [...names(progress.hubs), ...names(progress.peers), ...progress.deletions ? ['deletions that are under way'] : []];
   const lists = {
     'Away; they erase when they return': progress.away, 'Their version leaves the bytes in its files': progress.too_old,
   };
-  const notes = Object.entries(lists).filter(([, peers]) => peers.length).map(([meaning, peers]) => `${meaning}: ${peers.join(', ')}.`);
+  const notes = Object.entries(lists).filter(([, peers]) => peers.length).map(([meaning, peers]) => `${meaning}: ${names(peers).join(', ')}.`);
   if (progress.uncountable_images) {
     notes.push(`Images that stay although their last message may be gone: ${progress.uncountable_images}.`);
   }
   const outcome = progress.stores?.length
-    ? `What was deleted may remain where no scrub reaches: ${progress.stores.join('; ')}.`
+    ? `What was deleted may remain where no scrub reaches: ${names(progress.stores).join('; ')}.`
     : 'Every hub and every connected peer that can has erased what was deleted. Backups keep what they have.';
   const state = late.length ? `Waiting for ${late.join(', ')}.` : outcome;
   return { isOver: !late.length, sentence: [state, ...notes].join(' ') };
 }
 
+/** @param {Reply['log']} entries */
+function drawLog(entries) {
+  const lines = entries.map(({ at_s: at, detail }) => `${dateAndTime(at * 1000)}: ${readable(detail)}`);
+  redraw(byId('erasure-log'), lines, () => (lines.length ? lines : ['Nothing yet.']).map((line) => h('li', {}, ...textNodes(line))));
+}
+
 async function showLog() {
-  const { log } = await ask({ list_erasures: {} });
-  const lines = log.map(({ at_s: at, detail }) => `${new Date(at * 1000).toLocaleString()}: ${detail}`);
-  byId('erasure-log').replaceChildren(...(lines.length ? lines : ['Nothing yet.']).map((textContent) => Object.assign(document.createElement('li'), { textContent })));
+  ({ log } = await ask({ list_erasures: {} }));
+  changed();
 }
 
 byId('erasure').addEventListener('input', () => {
@@ -111,6 +118,7 @@ byId('scrub').addEventListener('click', () => attempt(async (show) => {
     ({ scrub } = await ask({ scrub: { as_of_ms: scrub.as_of_ms } }));
   }
 }));
-byId('erasures').addEventListener('toggle', () => showLog().catch((error) => { byId('erasure-log').textContent = error.message; }));
+byId('erasures').addEventListener('toggle', () => showLog().catch((error) => notify(messageOf(error))));
 
-export {};
+/** @type {import('../state.js').Screen} */
+export const erasureScreen = { render: () => log && drawLog(log), polls: [] };
