@@ -43,7 +43,7 @@ const STYLE = `
   section{width:min(400px,100vw - 16px - var(--x));height:min(680px,100vh - 32px);overflow:hidden;
   border:1px solid var(--line);border-radius:16px;background:var(--back);box-shadow:0 8px 40px #0004}
   iframe{display:block;width:100%;height:100%;border:0}
-  .loading iframe{opacity:0}
+  .loading iframe{opacity:0;pointer-events:none}
   .unreachable iframe{visibility:hidden}
   :not(.unreachable)>[role=alert]{display:none}
   [role=alert]{position:absolute;inset:0;display:grid;place-content:center;place-items:center;padding:16px;font:16px/24px system-ui,sans-serif;color:CanvasText}

@@ -88,7 +88,7 @@ export default async (person, { forum }) => {
   await ann.sees('meanwhile');
   assert.equal(await ann.place.locator('body').evaluate(() => document.activeElement.id), 'message');
 
-  // On a slow line Ben clicks on the field before the script has arrived. It gets the focus when it can be written in.
+  // On a slow line Ben clicks into the chat before its script has arrived. The field gets the focus when it can be written in.
   const release = await ben.holdsBack('**/front/chat.js*');
   await ben.visits(line(forum));
   await ben.comesToFront();
