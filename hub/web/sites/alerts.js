@@ -1,6 +1,8 @@
 // Calls for attention when something new waits in one of a person's sites: by a sound and by a notification, as chosen in this browser.
 // Where a push does that, the page keeps quiet.
 
+import { lifetime, listen, withinRun } from '../chat/state/lifetime.js';
+import { choices } from './choices.js';
 import { attempt, checkbox, field } from './dom.js';
 import { ownDevice, rings } from './push.js';
 import { text } from './texts.js';
@@ -12,6 +14,8 @@ const [sound, notification] = [checkbox(false), checkbox(false)];
 let known = new Map();
 /** @type {AudioContext | undefined} */
 let audio;
+/** @type {Set<Notification>} These may still be on the screen. */
+const onScreen = new Set();
 
 /**
  * Conversations whose last word is the visitor's, and what waits for a moderator.
@@ -48,6 +52,8 @@ function chime() {
 function notify(site) {
   if (notification.checked && !document.hasFocus()) {
     const shown = new Notification(site.settings.name, { body: text('waiting-count', waitingIn(site)), tag: `${site.id} ${JSON.stringify(site.counts)}` });
+    onScreen.add(shown);
+    shown.onclose = () => onScreen.delete(shown);
     shown.onclick = () => {
       window.focus();
       window.location.hash = `${site.id}/${site.counts?.unanswered ? 'open' : 'moderation'}`;
@@ -89,7 +95,7 @@ export async function alertOfNews(sites) {
     const [then, now] = [before.get(site.id), known.get(site.id)];
     return then && now && (now.question > then.question || now.moderation > then.moderation) ? { site, isQuestion: now.question > then.question } : [];
   });
-  const pushed = await Promise.all(news.map(({ site, isQuestion }) => isPushed(site.id, isQuestion)));
+  const pushed = await withinRun(Promise.all(news.map(({ site, isQuestion }) => isPushed(site.id, isQuestion))));
   const unpushed = news.filter((_, at) => !pushed[at]);
   // While this page is visible, a push makes no sound.
   if ((document.hidden ? unpushed : news).length) {
@@ -100,19 +106,19 @@ export async function alertOfNews(sites) {
 
 /** The two choices. Each is tried out as it is switched on. */
 export function alertChoices() {
-  const choices = /** @type {const} */ ([['sound', sound, chime], ['notify', notification, allowNotifications]]);
-  for (const [name, box, tryOut] of choices) {
-    const key = `loop-sites/${name}`;
+  const alerts = /** @type {const} */ ([['sound', sound, chime], ['notify', notification, allowNotifications]]);
+  for (const [name, box, tryOut] of alerts) {
     box.onchange = () => attempt(async () => {
       await (box.checked && tryOut());
-      localStorage.setItem(key, String(box.checked));
+      choices.set(name, box.checked);
     });
-    try {
-      box.checked = localStorage.getItem(key) === 'true' && (box === sound || Notification.permission === 'granted');
-    } catch {
-      // Without storage, a choice lasts as long as the page.
-    }
+    box.checked = choices.get(name) === true && (box === sound || window.Notification?.permission === 'granted');
   }
-  document.addEventListener('click', allowSound);
-  return choices.map(([name, box]) => field(name, box));
+  listen(document, 'click', allowSound);
+  return alerts.map(([name, box]) => field(name, box));
 }
+
+lifetime.ending.on(() => {
+  onScreen.forEach((shown) => shown.close());
+  audio?.close();
+});

@@ -21,58 +21,83 @@
 
 import { isRetryable } from '../chat/core/retry.js';
 import { Signal } from '../chat/core/signal.js';
-import { store } from './storage.js';
+import { newSession, setCookie } from '../chat/state/departure.js';
+import { lifetime, withinRun } from '../chat/state/lifetime.js';
+import { store } from '../chat/state/store.js';
 import { text } from './texts.js';
 
-const STORED = 'loop-chat/session';
 /** Items in a page of a list. */
-const PAGE = 100;
-const COOKIE_SECONDS = 3 * 365 * 86_400;
+export const PAGE = 100;
 /** A hub that stands still keeps its connections open. One that works answers long before this. */
 const TIMEOUT_MS = 30_000;
 
 /** A request has failed in a way that may pass. */
 export const failed = new Signal();
+/** The hub has refused a request, because the session has ended or is another user's. */
+export const sessionRefused = new Signal();
 
 export class RequestError extends Error {
   /**
    * @param {string} sentence
    * @param {Response} [response]
+   * @param {string} [code] This is the code of the hub's refusal.
    */
-  constructor(sentence, response) {
+  constructor(sentence, response, code) {
     super(sentence);
+    this.code = code;
     this.status = response?.status ?? 0;
     this.waitSeconds = Number(response?.headers.get('retry-after')) || 0;
   }
 }
 
 /**
- * Whether the hub has said no, so that asking again would not help.
+ * Whether the hub has said no, so that asking again would not help. A session that looks ended may only have got a new id in another tab.
  * @param {unknown} error
  * @returns {error is RequestError}
  */
-export const isRefusal = (error) => error instanceof RequestError && !isRetryable(error.status);
+export const isRefusal = (error) => error instanceof RequestError && !isRetryable(error.status) && error.code !== 'SESSION_ENDED';
 
 /** The page has its own words for the refusals with these codes. */
 const OWN_WORDS = /** @type {Record<string, string>} */ ({ SESSION_ENDED: 'logged-out', NO_VISITOR: 'no-recipient' });
 
 /** @param {string} id */
 function keep(id) {
-  document.cookie = `ses=${id}; path=/; max-age=${COOKIE_SECONDS}`;
-  store(STORED, id);
+  setCookie('ses', id);
+  store.set('session', id);
   return id;
 }
 
-const newSession = () => Array.from(crypto.getRandomValues(new Uint8Array(26)), (byte) => (byte % 32).toString(32)).join('');
 const sessionOfCookie = () => /(?:^|; )ses=([\w,-]+)/.exec(document.cookie)?.[1];
-let session = keep(sessionOfCookie() ?? newSession());
+// A later run begins because a page has just stored the session, whose cookie may not have reached this tab yet.
+let session = keep((lifetime.isFirst && sessionOfCookie()) || store.get('session') || newSession());
+/** @type {Record<string, string>} */
+let userHeader = {};
+/** The hub's clock is ahead of this browser's by so much. */
+let aheadMs = 0;
 
-/** Continues in the browser's session, which a log-in in another tab may have replaced. Returns whether it has changed. */
+// A late answer would set the cookie of the previous session again.
+const requests = new AbortController();
+lifetime.ending.on(() => requests.abort());
+
+/** Continues in the browser's session, which another tab may have replaced. Returns whether it has changed. */
 export function adoptSession() {
   const before = session;
-  session = sessionOfCookie() ?? session;
+  session = store.get('session') ?? session;
   return session !== before;
 }
+
+/**
+ * From now on the hub refuses requests that would be made as somebody else.
+ * @param {number} user
+ */
+export function insistOnUser(user) {
+  userHeader = { 'loop-user': String(user) };
+}
+
+const callerHeaders = () => ({ 'loop-session': session, ...userHeader });
+
+/** Returns the time on the hub's clock, in milliseconds. */
+export const hubTime = () => Date.now() + aheadMs;
 
 export const currentSession = () => session;
 
@@ -88,13 +113,16 @@ function unreachable() {
 }
 
 /**
- * Rejects with the hub's sentence.
+ * Rejects with the hub's sentence. It never settles once the run has ended.
  * @param {string} path
  * @param {RequestInit} options
  */
 async function post(path, options) {
-  const response = await fetch(path, { method: 'POST', signal: AbortSignal.timeout?.(TIMEOUT_MS), ...options }).catch(unreachable);
-  const body = (await response.text().catch(unreachable)).trim();
+  const timeout = AbortSignal.timeout?.(TIMEOUT_MS);
+  const signal = AbortSignal.any?.([timeout, requests.signal]) ?? timeout;
+  const response = await withinRun(lifetime.hasEnded() ? Promise.reject() : fetch(path, { method: 'POST', signal, ...options })).catch(unreachable);
+  const body = (await withinRun(response.text()).catch(unreachable)).trim();
+  aheadMs = Date.parse(response.headers.get('date') ?? '') - Date.now() || 0;
   if (isRetryable(response.status)) {
     failed.emit();
   }
@@ -102,7 +130,10 @@ async function post(path, options) {
     const type = response.headers.get('content-type') ?? '';
     const problem = type.startsWith('application/problem+json') ? JSON.parse(body) : null;
     const sentence = OWN_WORDS[problem?.code] ? text(OWN_WORDS[problem.code]) : problem?.detail ?? (type.startsWith('text/plain') && body);
-    throw new RequestError(sentence ? sentence[0].toUpperCase() + sentence.slice(1) : text('server-error', response.status), response);
+    if (problem?.code === 'SESSION_ENDED') {
+      sessionRefused.emit();
+    }
+    throw new RequestError(sentence ? sentence[0].toUpperCase() + sentence.slice(1) : text('server-error', response.status), response, problem?.code);
   }
   // Whoever logs in goes on under a new id. Only a new id is stored: another tab may have logged in since this one got its own.
   const nextSession = response.headers.get('loop-session');
@@ -126,7 +157,7 @@ export const script = (path, fields) => post(path, { body: new URLSearchParams({
  * @param {object} [body]
  */
 export async function call(method, route, body) {
-  return JSON.parse(await post(`api/v1/${route}`, { method, headers: { 'content-type': 'application/json', 'loop-session': session }, body: body && JSON.stringify(body) }));
+  return JSON.parse(await post(`api/v1/${route}`, { method, headers: { 'content-type': 'application/json', ...callerHeaders() }, body: body && JSON.stringify(body) }));
 }
 
 /**
@@ -158,7 +189,7 @@ export const changeSettings = (site, settings) => call('PATCH', 'settings', { si
  */
 export async function uploadImage(image) {
   // A large file on a slow line takes longer than other requests may.
-  return JSON.parse(await post('api/v1/images', { headers: { 'loop-session': session }, body: image, signal: null })).url;
+  return JSON.parse(await post('api/v1/images', { headers: callerHeaders(), body: image, signal: requests.signal })).url;
 }
 
 /**
@@ -184,19 +215,16 @@ export async function collect(site, action, name, { pages = Infinity, step = PAG
  * @param {string} site
  * @param {AbortSignal} signal
  */
-export const openEvents = (site, signal) => fetch(`api/v1/events?site=${site}`, { signal, headers: { 'loop-session': session } });
+export const openEvents = (site, signal) => fetch(`api/v1/events?site=${site}`, { signal, headers: callerHeaders() });
 
 /**
  * What sharing has saved in a forum; `null`: the hub does not say.
  * @param {string} forum
  */
 export async function savingsOf(forum) {
-  const answer = await fetch(`assist/savings?${new URLSearchParams({ passcode: forum })}`, { headers: { 'loop-session': session } }).catch(() => null);
+  const answer = await fetch(`assist/savings?${new URLSearchParams({ passcode: forum })}`, { headers: callerHeaders() }).catch(() => null);
   return answer?.ok ? answer.json() : null;
 }
 
 /** @param {string} forum */
 export const chatAddress = (forum) => `search-secure.php?${new URLSearchParams({ uniqueFeedbackId: forum })}`;
-
-/** Has the open chats of this browser ask who their visitor is now. */
-export const tellChats = () => store('loop-chat/user', [session, null, Date.now()]);

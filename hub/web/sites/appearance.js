@@ -1,5 +1,6 @@
 // How a site's chat looks, beside a preview in which the real widget runs.
 
+import { later } from '../chat/state/lifetime.js';
 import { h } from '../chat/view/dom.js';
 import { changeSettings, fetchSettings, uploadImage } from './api.js';
 import { attempt, button, card, field, hint, line } from './dom.js';
@@ -81,7 +82,7 @@ export async function appearance(site) {
 
   form.addEventListener('input', () => {
     clearTimeout(timer);
-    timer = window.setTimeout(draw, RESTED_MS);
+    timer = later(draw, RESTED_MS);
   });
   draw();
   const cards = h('div', {}, card('brand', form, hint(text('appearance-hint'))), card('logo', ...logoParts(site, stored.logo, draw)));

@@ -1,8 +1,8 @@
-// The banners that say what has not worked in any of a person's sites: answers that are not sent, and notifications that have ended.
+// The banners that say what has not worked in any of a person's sites: answers and changes that are not sent, and notifications that have ended.
 
 import { byId, h } from '../chat/view/dom.js';
 import { button, danger } from './dom.js';
-import { outbox } from './outbox.js';
+import { describe, outbox } from './outbox.js';
 import { forgetDevice, lapsed, turnOn } from './push.js';
 import { text } from './texts.js';
 
@@ -21,18 +21,23 @@ function drawBanner(id, items, render) {
 }
 
 /**
- * @param {string | undefined} openId This conversation shows its answers itself.
+ * @param {string | undefined} openId This conversation shows its actions itself.
  * @param {(site: string, conversation: string) => Promise<void>} open
  */
 export function showUnsent(openId, open) {
-  const answers = outbox.overdue().filter(({ envelope }) => envelope.conversation !== openId);
-  const envelopes = new Map(answers.map(({ envelope }) => [envelope.conversation, envelope]));
-  const refused = answers.filter(({ refusal }) => refusal).map(({ words, refusal }) => `${words}\n(${refusal})`);
-  // A conversation that was erased cannot be opened any more, so its answers are discarded here.
+  const actions = outbox.overdue().filter(({ envelope }) => envelope.conversation !== openId);
+  const envelopes = new Map(actions.map(({ envelope }) => [envelope.conversation, envelope]));
+  const refused = actions.filter(({ refusal }) => refusal).map((action) => `${describe(action)}\n(${action.refusal})`);
+  // A conversation that was erased cannot be opened any more, so its actions are discarded here.
   const question = () => [text('discard-unsent-question'), ...refused].join('\n\n');
-  drawBanner('unsent', answers.map(({ number, refusal }) => number + refusal), () => [
+  const renderConversation = (/** @type {import('../chat/core/retry.js').Envelope} */ { site, conversation, name }) => {
+    const changes = actions.filter(({ change, envelope }) => change && envelope.conversation === conversation);
+    const opener = Object.assign(button(name, () => open(site, conversation)), { dir: 'auto' });
+    return changes.length ? [opener, h('span', {}, changes.map(describe).join(' · '))] : [opener];
+  };
+  drawBanner('unsent', actions.map(({ number, refusal }) => number + refusal), () => [
     h('strong', { className: 'failed' }, text('not-sent')),
-    ...[...envelopes.values()].map(({ site, conversation, name }) => Object.assign(button(name, () => open(site, conversation)), { dir: 'auto' })),
+    ...[...envelopes.values()].flatMap(renderConversation),
     ...(refused.length ? [danger(text('discard'), question, async () => outbox.discardRefused())] : []),
   ]);
 }

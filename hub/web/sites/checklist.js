@@ -1,25 +1,25 @@
 // The checklist of a new owner or moderator. Each step has its form, or leads to the panel that has it.
 
 import { h } from '../chat/view/dom.js';
+import { choices, hasOwnPassword } from './choices.js';
 import { button, hint, line } from './dom.js';
 import { embedLine } from './embed.js';
 import { mailWarnings } from './notifications.js';
-import { hasOwnPassword, nameForm, passwordForm } from './profile.js';
+import { nameForm, passwordForm } from './profile.js';
 import { rings } from './push.js';
-import { store, stored } from './storage.js';
 import { text } from './texts.js';
 
 /**
  * @typedef {object} Standing This is what the steps are about.
  * @property {import('./api.js').Site} site
- * @property {import('./profile.js').Profile} profile
+ * @property {import('./person.js').Profile} profile
  * @property {boolean} hasOwnLook
  * @typedef {{ redraw: () => Promise<void>, open: (panel: string) => Promise<void>, handedOver: string }} Page
  * @typedef {{ name: string, isDone: boolean, render: (page: Page) => HTMLElement[] }} Step
  */
 
 /** @param {Standing} standing */
-const skippedKey = ({ site, profile }) => `loop-sites/skipped-steps/${site.id}/${profile.user}`;
+const skippedKey = ({ site, profile }) => `skipped-steps/${site.id}/${profile.user}`;
 
 /**
  * @param {Standing} standing
@@ -45,7 +45,7 @@ function stepsOf({ site, profile, hasOwnLook }) {
  * Returns the number of steps of which the navigation reminds.
  * @param {Standing} standing
  */
-export const stepsLeft = (standing) => (stored(skippedKey(standing)) ? 0 : stepsOf(standing).filter(({ isDone }) => !isDone).length);
+export const stepsLeft = (standing) => (choices.get(skippedKey(standing)) ? 0 : stepsOf(standing).filter(({ isDone }) => !isDone).length);
 
 /**
  * @param {Standing} standing
@@ -58,7 +58,7 @@ export function checklist(standing, page) {
     h('summary', {}, h('h2', {}, text(`step-${step.name}`)), h('small', {}, step.isDone ? '' : text(`step-${step.name}-hint`)), h('span', {}, step.isDone ? text('folder-done') : '')),
     h('div', {}, ...step.render(page))));
   const skip = button(text('skip-steps'), async () => {
-    store(skippedKey(standing), true);
+    choices.set(skippedKey(standing), true);
     await page.redraw();
   });
   return [hint(text(next ? 'setup-hint' : 'setup-done')), h('div', { className: 'steps' }, ...panels), ...(stepsLeft(standing) ? [line(skip)] : [])];

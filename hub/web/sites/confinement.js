@@ -1,5 +1,6 @@
 // Whether volunteers store a site's messages, and whether only its members read them.
 
+import { later } from '../chat/state/lifetime.js';
 import { h } from '../chat/view/dom.js';
 import { ask } from './api.js';
 import { checkbox, field, hint, onSubmit, submit } from './dom.js';
@@ -48,7 +49,7 @@ export async function confinementForm(site) {
   confined.onchange = () => { members.checked &&= confined.checked; };
 
   function showLater() {
-    setTimeout(() => form.isConnected && show({ show_confinement: {} }).catch(showLater), POLL_MS);
+    later(() => form.isConnected && show({ show_confinement: {} }).catch(showLater), POLL_MS);
   }
 
   /** @param {object} action */

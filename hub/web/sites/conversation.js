@@ -5,7 +5,7 @@ import { link } from '../chat/view/parts.js';
 import { ask, chatAddress, failed, isRefusal } from './api.js';
 import { button, hint, line } from './dom.js';
 import { banButton, markOf, nameOf } from './messages.js';
-import { outbox } from './outbox.js';
+import { person } from './person.js';
 import { language, text } from './texts.js';
 
 /**
@@ -31,7 +31,7 @@ function chatFrame(site, conversation, { found_message_id: found, pictures }) {
   /** @type {Frame} */
   const frame = h('iframe', { src: `${chatAddress(forum)}&theme=auto&lang=${language}${found ? `&mid=${found}` : ''}` });
   Object.assign(frame.dataset, { conversation: id, visitor, guest, kind: site.desk ? 'desk' : 'private' });
-  frame.envelope = { site: site.id, conversation: id, forum, name: nameOf(conversation), author: outbox.author };
+  frame.envelope = { site: site.id, conversation: id, forum, name: nameOf(conversation), author: person.user };
   frame.pictures = pictures;
   frame.onload = () => {
     // The page or its script has not arrived, so the next look makes a new frame.
@@ -53,7 +53,7 @@ async function lastIdAfterOwnAnswers(site, known) {
   const { messages, conversations } = await ask(site, { show_conversation: { id: known.id } });
   // The newest message comes first. One that the hub cannot read now has no author, so it counts as somebody else's.
   const newCount = messages.findIndex(({ id }) => id === known.last_message_id);
-  const areOwn = newCount > 0 && messages.slice(0, newCount).every((message) => message.user_id === outbox.author);
+  const areOwn = newCount > 0 && messages.slice(0, newCount).every((message) => message.user_id === person.user);
   return areOwn ? conversations[0].last_message_id : null;
 }
 

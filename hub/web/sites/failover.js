@@ -2,29 +2,34 @@
 
 import { isSentElsewhere } from '../chat/core/retry.js';
 import { Signal } from '../chat/core/signal.js';
+import { forgetInForums, queueLogout, waitingLogouts } from '../chat/state/departure.js';
 import { findOtherHub, moveTo, patienceMs, REACHED_WITHIN_MS, takeBrought, usableHubs } from '../chat/state/hubs.js';
+import { lifetime, sleep, withinRun } from '../chat/state/lifetime.js';
+import { Store, store } from '../chat/state/store.js';
 import { ask, continueSession, currentSession, RequestError } from './api.js';
-import { outbox } from './outbox.js';
-import { forgetDrafts, store, stored, storedEntries, UNSENT } from './storage.js';
+import { choices } from './choices.js';
+import { outbox, sentNameOf } from './outbox.js';
 
-/** @typedef {{ panel: string, pictures: string[] }} View This is what the page has only in memory. */
+/**
+ * @typedef {object} View This is what the page has only in memory.
+ * @property {string} panel
+ * @property {string[]} pictures
+ * @property {string} [error] The page says this of an action that has failed.
+ */
 
 const PROBE_EVERY_MS = 2000;
-/** Under this key, the chat notes whose drafts the storage has. */
-const ACCOUNT = 'loop-chat/account';
-const CHOICES = /^loop-sites\//;
+/** The chat stores drafts and waiting actions under these names. */
+const UNSENT = /\/(draft|waiting)(\/\d+)?$/;
 
-/** @type {string[]} */
-let hubs = [];
+let hubs = lifetime.kept.hubs ?? [];
 let isWatching = false;
 /** The page has moved so often since any hub has answered. */
 let moves = 0;
 
-const sleep = (/** @type {number} */ ms) => new Promise((resolve) => { setTimeout(resolve, ms); });
-
 /** If the hub does not answer, the list stays as it was. */
 async function learnHubs() {
-  hubs = await fetch('hubs.json').then((answer) => (answer.ok ? answer.json() : hubs)).catch(() => hubs);
+  hubs = await withinRun(fetch('hubs.json').then((answer) => (answer.ok ? answer.json() : hubs)).catch(() => hubs));
+  lifetime.kept.hubs = hubs;
   return hubs;
 }
 
@@ -35,15 +40,25 @@ function isServing() {
 }
 
 /**
+ * Returns stored values with their whole keys.
+ * @param {Store} source
+ * @param {Iterable<string>} names
+ * @returns {[string, any][]}
+ */
+const entriesOf = (source, names) => [...names].map((name) => [source.prefix + name, source.get(name)]);
+
+/**
  * @param {string} hub
  * @param {View} view
  */
 function leave(hub, view) {
-  const unsent = storedEntries(UNSENT).filter(([, value]) => value && !isSentElsewhere(value, Date.now()));
+  const names = new Set(store.names(UNSENT).flatMap((name) => [name, sentNameOf(name)]));
+  const unsent = entriesOf(store, names).filter(([, value]) => value && !isSentElsewhere(value, Date.now()));
   // Another tab may have left before this one, and marked them.
   unsent.forEach(([, value]) => delete value.hasLeft);
-  const entries = [...unsent, ...storedEntries(CHOICES)];
-  const state = { ...view, entries, account: stored(ACCOUNT), session: currentSession(), place: window.location.hash, moves: moves + 1 };
+  const entries = [...unsent, ...entriesOf(choices, choices.names(/./))];
+  const person = { account: store.get('account'), session: currentSession(), logouts: waitingLogouts() };
+  const state = { ...view, ...person, entries, place: window.location.hash, moves: moves + 1 };
   outbox.noteLeft();
   moveTo(`${hub}/sites`, state);
 }
@@ -64,9 +79,9 @@ export const failover = {
     await sleep(PROBE_EVERY_MS);
     while (!await isServing()) {
       failover.lost.emit();
-      const hub = Date.now() - since >= patienceMs(moves) && await findOtherHub(usableHubs(hubs));
+      const hub = Date.now() - since >= patienceMs(moves) && await withinRun(findOtherHub(usableHubs(hubs)));
       // It may have been this browser's line that was gone, and not the hub.
-      const view = hub && !await isServing() && await pack();
+      const view = hub && !await isServing() && await withinRun(pack());
       if (view) {
         leave(hub, view);
         return;
@@ -92,12 +107,13 @@ export const failover = {
     if (state) {
       moves = state.moves;
       continueSession(state.session);
-      if (state.account && stored(ACCOUNT) !== state.account) {
-        forgetDrafts();
-        store(ACCOUNT, state.account);
+      state.logouts?.forEach(queueLogout);
+      if (state.account && store.get('account') !== state.account) {
+        forgetInForums('');
+        store.set('account', state.account);
       }
       for (const [key, value] of state.entries) {
-        store(key, value);
+        new Store('').set(key, value);
       }
       window.history.replaceState(null, '', state.place);
     }

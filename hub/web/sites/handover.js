@@ -1,5 +1,6 @@
 // Takes a new owner's address and password from the dashboard that has opened this page.
 
+import { later, listen } from '../chat/state/lifetime.js';
 import { isolated } from '../chat/view/dom.js';
 import { text } from './texts.js';
 
@@ -11,9 +12,9 @@ const LOOPBACK = ['localhost', '127.0.0.1', '[::1]'];
 /** @returns {Promise<MessageEvent | null>} */
 function askOpener() {
   return new Promise((resolve) => {
-    window.addEventListener('message', (message) => message.source === window.opener && message.data?.password && resolve(message));
+    listen(window, 'message', (message) => message.source === window.opener && message.data?.password && resolve(message));
     window.opener.postMessage('loop-sites/welcome', '*');
-    setTimeout(resolve, ANSWERED_WITHIN_MS, null);
+    later(resolve, ANSWERED_WITHIN_MS, null);
   });
 }
 
@@ -27,6 +28,8 @@ export async function takeHandover(loggedInAs) {
   if (!site) {
     return null;
   }
+  // This may end the run, and then the next one still finds the address as it was.
+  const current = await loggedInAs();
   window.history.replaceState(null, '', `#${site}`);
   const message = window.opener && await askOpener();
   if (!message) {
@@ -37,6 +40,6 @@ export async function takeHandover(loggedInAs) {
   const { hostname, protocol } = new URL(message.origin === 'null' ? 'about:blank' : message.origin);
   const isTrusted = LOOPBACK.includes(hostname) || (hostname === window.location.hostname && protocol === window.location.protocol);
   const credentials = { email: String(message.data.email), password: String(message.data.password) };
-  const needsNoQuestion = isTrusted && !await loggedInAs();
+  const needsNoQuestion = isTrusted && !current;
   return needsNoQuestion || window.confirm(text('log-in-question', isolated(credentials.email))) ? credentials : null;
 }

@@ -2,6 +2,7 @@
 // person's desks.
 
 import { Signal } from '../chat/core/signal.js';
+import { later, lifetime, sleep } from '../chat/state/lifetime.js';
 import { openEvents } from './api.js';
 
 /** The hub sends a heartbeat every ten seconds. */
@@ -37,8 +38,10 @@ export const live = {
   },
 };
 
+lifetime.ending.on(() => connection.abort());
+
 function changeSoon() {
-  timer ||= window.setTimeout(() => {
+  timer ||= later(() => {
     [timer, lookedAt] = [0, Date.now()];
     live.changed.emit();
   }, Math.max(0, lookedAt + GATHER_MS - Date.now()));
@@ -52,7 +55,7 @@ function changeSoon() {
 async function read(site, signal) {
   const attempt = new AbortController();
   const abort = () => attempt.abort();
-  let watchdog = window.setTimeout(abort, SILENT_MS);
+  let watchdog = later(abort, SILENT_MS);
   signal.addEventListener('abort', abort);
   try {
     const response = await openEvents(site, attempt.signal);
@@ -72,7 +75,7 @@ async function read(site, signal) {
         live.idle.emit();
       }
       clearTimeout(watchdog);
-      watchdog = window.setTimeout(abort, SILENT_MS);
+      watchdog = later(abort, SILENT_MS);
     }
   } finally {
     clearTimeout(watchdog);
@@ -89,7 +92,7 @@ async function run(site, signal) {
     await read(site, signal).catch(() => {});
     if (!signal.aborted) {
       live.connected.emit(false);
-      await new Promise((resolve) => { setTimeout(resolve, RETRY_MS); });
+      await sleep(RETRY_MS);
     }
   }
 }

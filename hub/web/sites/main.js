@@ -1,11 +1,15 @@
 // The page of sites' owners and moderators: logging in, making a site, and choosing a site and one of its panels.
 
-import { h, inputById } from '../chat/view/dom.js';
+import { hasUnsent, sendLogouts, waitingLogouts } from '../chat/state/departure.js';
+import { every, lifetime, listen } from '../chat/state/lifetime.js';
+import { store } from '../chat/state/store.js';
+import { body, h, inputById } from '../chat/view/dom.js';
 import { alertChoices, alertOfNews, waitingIn } from './alerts.js';
-import { adoptSession, ask, collect, failed, fetchSettings, script, tellChats } from './api.js';
+import { ask, collect, failed, fetchSettings, isRefusal, script } from './api.js';
 import { appearance } from './appearance.js';
 import { showLapsed, showUnsent } from './banners.js';
 import { checklist, stepsLeft } from './checklist.js';
+import { hasOwnPassword, noteOwnPassword } from './choices.js';
 import { attempt, button, onSubmit } from './dom.js';
 import { embed } from './embed.js';
 import { failover } from './failover.js';
@@ -17,18 +21,20 @@ import { live } from './live.js';
 import { badge, drawTabs, panelsOf, showCount } from './navigation.js';
 import { notifications, warnings } from './notifications.js';
 import { outbox } from './outbox.js';
-import { fetchProfile, hasOwnPassword, nameForm, noteOwnPassword } from './profile.js';
+import { fetchProfile, person, sendPassword } from './person.js';
+import { nameForm } from './profile.js';
 import { forgetDevice, lapsed, ownDevice } from './push.js';
 import { replies } from './replies.js';
 import { settings } from './settings.js';
-import { forgetDrafts } from './storage.js';
 import { bots, team } from './team.js';
 import { language, text } from './texts.js';
-import { hasUnsaved, isSaving, mayDiscard, replacePanel, unsavedPanel } from './unsaved.js';
+import { hasUnsaved, mayDiscard, replacePanel } from './unsaved.js';
 
 /** @typedef {import('./api.js').Site} Site */
 
 const NEW = 'new';
+/** Without a site there is no stream that would end with the session, so the page asks this often. */
+const CHECK_EVERY_MS = 5000;
 /** @type {Record<string, import('./api.js').Panel>} */
 const PANELS = { forums, members, bans, replies, appearance, embed, notifications, settings, team, bots, log };
 
@@ -40,8 +46,6 @@ let inbox = null;
 let pictures = [];
 /** The last drawing of the page has not finished, perhaps because the hub was away. */
 let isOutdated = true;
-/** @type {import('./handover.js').Credentials | null} The dashboard has passed these on. */
-let handedOver = null;
 
 const mayLeave = () => (inbox?.mayLeave() ?? true) && mayDiscard();
 
@@ -85,20 +89,20 @@ async function refreshCounts() {
     return;
   }
   showCounts(items);
-  // The session has ended, or its person has left the team.
+  // The person has left the team, or the session has ended.
   if (shownSite && !items.some(({ id }) => id === shownSite)) {
     await draw();
   }
 }
 
-/** @param {import('./profile.js').Profile} profile */
+/** @param {import('./person.js').Profile} profile */
 function showProfile(profile) {
   // Drawing the inbox again would close its conversation.
   const saved = async () => (inbox ? showProfile(await fetchProfile()) : draw());
   inputById('who').textContent = profile.name || profile.email;
   inputById('own-address').textContent = profile.email;
   inputById('own-name').replaceChildren(nameForm(profile, saved));
-  const count = document.querySelectorAll('#notices .warning:not(:empty)').length;
+  const count = body.querySelectorAll('#notices .warning:not(:empty)').length;
   inputById('notices').firstElementChild?.replaceChildren(`${text('notices')} (${count})`);
   show({ notices: count });
 }
@@ -115,7 +119,7 @@ async function openPanel(name) {
 /**
  * Returns what the checklist is about. The rest of the page works without the site's settings.
  * @param {Site} site
- * @param {import('./profile.js').Profile} profile
+ * @param {import('./person.js').Profile} profile
  */
 async function standingOf(site, profile) {
   const stored = await fetchSettings(site.id).catch(() => null);
@@ -127,6 +131,7 @@ function contentOf(standing) {
   if (panel !== 'setup') {
     return PANELS[panel]?.(standing.site, draw) ?? [];
   }
+  const handedOver = person.handover.credentials;
   const isTheirs = handedOver?.email.toLowerCase() === standing.profile.email && !hasOwnPassword(standing.profile.email);
   return checklist(standing, { redraw: draw, open: openPanel, handedOver: (isTheirs && handedOver?.password) || '' });
 }
@@ -141,10 +146,6 @@ function showInvitation() {
 async function draw() {
   const number = ++draws;
   isOutdated = true;
-  if (adoptSession()) {
-    // Waiting answers are not sent until the page knows whose session this is.
-    outbox.author = 0;
-  }
   const [profile, { items, reply: listed }] = await Promise.all([fetchProfile(), listSites()]);
   const [{ email }, sites, mayCreate] = [profile, /** @type {Site[]} */ (items), listed.policy.enabled && listed.policy.creators !== 'operator'];
   const [wanted, place = ''] = window.location.hash.slice(1).split('/');
@@ -156,17 +157,16 @@ async function draw() {
   await (email && forgetDevice((other) => !sites.some((one) => one.id === other)));
   const names = panelsOf(site);
   const isNewSite = site && !site.forums && !site.inbox && !place;
-  panel = unsavedPanel(profile.user, id) || (names.includes(panel) ? panel : isNewSite ? 'setup' : 'inbox');
+  panel = names.includes(panel) ? panel : isNewSite ? 'setup' : 'inbox';
   const standing = site && await standingOf(site, profile);
   const content = standing ? await contentOf(standing) : [];
   const notices = site && panel === 'inbox' ? await warnings(site, draw) : [];
-  if (number !== draws) {
+  if (number !== draws || lifetime.hasEnded()) {
     return;
   }
   [shownSite, looks] = [id, looks + 1];
   isOutdated = false;
   failover.settle();
-  outbox.author = email ? profile.user : 0;
   inbox = site && panel === 'inbox' ? new Inbox(site, place || (!counts?.open && counts?.moderation ? 'moderation' : ''), pictures.splice(0)) : null;
   outbox.wake();
   inputById('warnings').replaceChildren(...notices);
@@ -180,7 +180,7 @@ async function draw() {
   drawTabs(names, panel, openPanel);
   showCount('setup', standing ? stepsLeft(standing) : 0);
   showCounts(sites);
-  replacePanel(inputById('panel'), inbox ? [inbox.element] : content, { user: profile.user, site: id, panel });
+  replacePanel(inputById('panel'), inbox ? [inbox.element] : content, `${id}/${panel}`);
   live.follow(id);
   await inbox?.refresh();
 }
@@ -210,16 +210,24 @@ async function enter(wantedPanel = '') {
 }
 
 /**
- * Resolves with whether this has made a new account.
+ * Logs in, and ends the run.
  * @param {import('./handover.js').Credentials} credentials
+ * @param {'typed' | 'invited' | 'handed-over'} source An invited owner has just made the account.
  */
-async function logIn({ email, password }) {
-  const answer = await script('confirm.php', { 'email-opt': email, 'pd': password, 'lang': language, 'leave_guest': '1' });
+async function logIn(credentials, source) {
+  const { email, password } = credentials;
+  const answer = await sendPassword({ 'email-opt': email, 'pd': password, 'leave_guest': '1' });
   if (!/LOGGED_IN|NEW_USER,/.test(answer)) {
     throw new Error(text('short-password', 8));
   }
-  tellChats();
-  return answer.includes('NEW_USER');
+  if (source === 'handed-over') {
+    person.enter(email, { credentials });
+  } else if (source === 'invited' || answer.includes('NEW_USER')) {
+    noteOwnPassword(email);
+    person.enter(email, { said: text('new-account', email) });
+  } else {
+    person.enter(email, {});
+  }
 }
 
 /**
@@ -233,19 +241,12 @@ async function takeAddress(credentials, refusal) {
     throw refusal;
   }
   window.history.replaceState(null, '', `#${invited.place}`);
-  await logIn(credentials);
-  return true;
+  await logIn(credentials, 'invited');
 }
 
-onSubmit(inputById('login'), async () => {
-  const email = inputById('email').value.trim();
-  const credentials = { email, password: inputById('password').value };
-  const isNew = await logIn(credentials).catch((refusal) => takeAddress(credentials, refusal));
-  inputById('password').value = '';
-  if (isNew) {
-    noteOwnPassword(email);
-  }
-  return `${isNew ? text('new-account', email) : ''} ${await enter()}`.trim();
+onSubmit(inputById('login'), () => {
+  const credentials = { email: inputById('email').value.trim(), password: inputById('password').value };
+  return logIn(credentials, 'typed').catch((refusal) => takeAddress(credentials, refusal));
 });
 inputById('forgot').onclick = () => attempt(async () => {
   if (!inputById('email').reportValidity()) {
@@ -253,28 +254,19 @@ inputById('forgot').onclick = () => attempt(async () => {
   }
   return JSON.parse((await script('clear-pass-phone.php', { email: inputById('email').value.trim(), lang: language })).replace(/^\((.*)\)$/s, '$1'));
 });
-inputById('logout').onclick = () => attempt(async () => {
-  if (!(outbox.isEmpty() ? mayLeave() : window.confirm(text('unsent-question')) && mayDiscard())) {
-    return;
+inputById('logout').onclick = () => {
+  if (hasUnsent('') ? window.confirm(text('unsent-question')) && mayDiscard() : mayLeave()) {
+    person.logOut();
   }
-  await script('logout.php', {});
-  outbox.author = 0;
-  await forgetDevice(() => true);
-  inputById('account').removeAttribute('open');
-  // A conversation stores its draft as it goes.
-  inputById('panel').replaceChildren();
-  forgetDrafts();
-  tellChats();
-  await draw();
-});
+};
 // A menu closes with Escape, and when something else is pressed. A press in the conversation's frame only takes the focus from this window.
-const closeMenus = (/** @type {Event} */ { target }) => document.querySelectorAll('.menu[open]').forEach((menu) => {
+const closeMenus = (/** @type {Event} */ { target }) => body.querySelectorAll('.menu[open]').forEach((menu) => {
   menu.toggleAttribute('open', target instanceof Node ? menu.contains(target) : !document.hasFocus());
 });
-window.addEventListener('pointerdown', closeMenus);
-window.addEventListener('blur', closeMenus);
-window.addEventListener('keydown', (event) => {
-  const menu = document.querySelector('.menu[open] summary');
+listen(window, 'pointerdown', closeMenus);
+listen(window, 'blur', closeMenus);
+listen(window, 'keydown', (event) => {
+  const menu = body.querySelector('.menu[open] summary');
   if (event.key === 'Escape' && menu instanceof HTMLElement) {
     menu.click();
     menu.focus();
@@ -283,11 +275,12 @@ window.addEventListener('keydown', (event) => {
   }
 });
 // The conversation's frame passes Escape on.
-window.addEventListener('message', ({ origin, data }) => origin === window.location.origin && data?.close && attempt(async () => inbox?.close()));
+listen(window, 'message', ({ origin, data }) => origin === window.location.origin && data?.close && attempt(async () => inbox?.close()));
 // On a phone, the notices are folded into one line.
 const wide = window.matchMedia('(min-width: 48.01rem) and (min-height: 30.01rem)');
 const foldNotices = () => inputById('notices').toggleAttribute('open', wide.matches);
-wide.addEventListener('change', foldNotices);
+wide.onchange = foldNotices;
+lifetime.ending.on(() => { wide.onchange = null; });
 foldNotices();
 inputById('site').onchange = () => attempt(() => choose(inputById('site').value));
 onSubmit(inputById('create'), async () => {
@@ -305,11 +298,12 @@ outbox.changed.on(() => {
 lapsed.changed.on(() => showLapsed(draw));
 
 async function packView() {
-  // What was typed into a form would be gone on another hub.
-  if (hasUnsaved() || isSaving() || inbox?.current?.chat()?.hasUnstoredMessage()) {
+  // What was typed into a form would be gone on another hub, and nobody would learn that an action which is under way has failed.
+  if (hasUnsaved() || body.querySelector('#panel [aria-busy=true]') || inbox?.current?.chat()?.hasUnstoredMessage()) {
     return null;
   }
-  const view = { panel, pictures: await inbox?.current?.chat()?.packPictures() ?? pictures };
+  const error = isOutdated ? '' : body.querySelector('#said.error')?.textContent ?? '';
+  const view = { panel, error, pictures: await inbox?.current?.chat()?.packPictures() ?? pictures };
   // A conversation stores its draft as it goes.
   inputById('panel').replaceChildren(text('moving'));
   return view;
@@ -321,17 +315,19 @@ live.changed.on(refreshQuietly);
 // Of the other sites, the stream tells only of unanswered conversations. Held messages and reports are asked for.
 live.idle.on(() => refreshCounts().catch(() => {}));
 live.connected.on((isConnected) => (isConnected ? show({ offline: false }) : failed.emit()));
+// A stream ends with its session.
+live.connected.on((isConnected) => isConnected || person.check());
+every(() => person.user && !shownSite && person.check(), CHECK_EVERY_MS);
 failed.on(() => failover.watch(packView));
 failover.lost.on(() => show({ offline: true }));
 // Without a stream, each failed attempt to open one leads here, so the inbox stays current.
 failover.restored.on(() => {
   show({ offline: false });
-  // An open conversation stays, unless the page has yet to learn whose session it has adopted.
-  const keepsConversation = inbox?.current && (outbox.author || inbox.current.chat()?.isBusy());
-  return isOutdated && !keepsConversation ? attempt(() => enter(panel)) : refreshQuietly();
+  // An open conversation stays.
+  return isOutdated && !inbox?.current ? attempt(() => enter(panel)) : refreshQuietly();
 });
-document.addEventListener('visibilitychange', () => document.hidden || Promise.all([refreshQuietly(), shownSite && ownDevice(shownSite)]));
-window.addEventListener('hashchange', () => attempt(async () => {
+listen(document, 'visibilitychange', () => document.hidden || Promise.all([refreshQuietly(), shownSite && ownDevice(shownSite)]));
+listen(window, 'hashchange', () => attempt(async () => {
   const [site, place] = window.location.hash.slice(1).split('/');
   if (inbox && site === shownSite && place) {
     return inbox.follow(place);
@@ -343,15 +339,45 @@ window.addEventListener('hashchange', () => attempt(async () => {
   window.history.replaceState(null, '', `#${shownSite}`);
   return '';
 }));
-// The service worker says where a notification leads that was tapped.
-navigator.serviceWorker?.addEventListener('message', ({ data: place }) => attempt(() => choose(place)));
-navigator.serviceWorker?.startMessages();
-attempt(async () => {
+if (navigator.serviceWorker) {
+  // The service worker says where a notification leads that was tapped. Each run replaces this handler.
+  navigator.serviceWorker.onmessage = ({ data: place }) => attempt(() => choose(place));
+}
+
+/** @returns {Promise<string>} The page says this. */
+async function start() {
   const brought = await failover.arrive();
   pictures = brought?.pictures ?? [];
+  // Until the hub has heard of a logout, it would go on pushing to this browser.
+  if (waitingLogouts().length && !store.get('account')) {
+    forgetDevice(() => true);
+  }
+  sendLogouts();
   inputById('alerts').append(...alertChoices());
-  handedOver = await takeHandover(async () => (await fetchProfile()).email);
-  // The password may have been changed since, and then the page shows its log-in form.
-  const refusal = handedOver && await logIn(handedOver).then(() => '', (error) => error.message);
-  return await enter(brought?.panel) || refusal || '';
-});
+  const handedOver = await takeHandover(async () => (await fetchProfile()).email);
+  // The password may have been changed since, and then the page shows its login form.
+  const refusal = handedOver && await logIn(handedOver, 'handed-over').then(() => '', (error) => error.message);
+  const outcome = await enter(brought?.panel);
+  if (brought?.error) {
+    throw new Error(brought.error);
+  }
+  return `${person.handover.said ?? ''} ${outcome || refusal || ''}`.trim();
+}
+
+if (!lifetime.isFirst) {
+  // The browser may have filled in the first person's values before the body was copied.
+  body.querySelectorAll('form').forEach((form) => form.reset());
+}
+if (person.handover.isLoggedOut) {
+  // The hub may be away, and then the page shows no more than this.
+  show({ login: true });
+  inputById('said').textContent = person.handover.said ?? '';
+  attempt(() => start().catch((error) => {
+    if (isRefusal(error)) {
+      throw error;
+    }
+    return person.handover.said;
+  }));
+} else {
+  attempt(start);
+}

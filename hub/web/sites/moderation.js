@@ -1,7 +1,7 @@
 // What waits for a decision: held messages, reports, and private messages that are in no conversation.
 
 import { h, isolated } from '../chat/view/dom.js';
-import { ask, call, collect } from './api.js';
+import { ask, call, collect, isRefusal } from './api.js';
 import { button, danger, hint, line, onSubmit } from './dom.js';
 import { banButton, forumLink, nameOf, renderMessage } from './messages.js';
 import { text } from './texts.js';
@@ -43,7 +43,12 @@ function actions(site, item, refresh) {
     return [line(dismiss('dismiss'), ...(item.kind === 'report' ? [ban] : []))];
   }
   const remove = button(text('delete-one'), async () => {
-    await call('DELETE', `messages/${item.message_id}?${new URLSearchParams({ forum: item.forum })}`);
+    await call('DELETE', `messages/${item.message_id}?${new URLSearchParams({ forum: item.forum })}`).catch((error) => {
+      // An earlier press, whose answer was lost, may have deleted it.
+      if (!isRefusal(error) || error.status !== 404) {
+        throw error;
+      }
+    });
     await act({ dismiss: { id: item.id } });
   }, 'danger');
   return item.kind === 'report' ? [line(dismiss('keep'), remove, ban)] : [...(item.user_id ? [answerForm(item, act)] : []), line(dismiss('dismiss'), ban)];

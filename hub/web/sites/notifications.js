@@ -1,5 +1,6 @@
 // How the team hears of messages: on their devices, by mail, and by webhooks.
 
+import { sleep } from '../chat/state/lifetime.js';
 import { h, isolated } from '../chat/view/dom.js';
 import { ask, fetchSettings } from './api.js';
 import { attempt, button, card, checkbox, danger, field, hint, line, onSubmit, submit } from './dom.js';
@@ -86,7 +87,7 @@ const testButton = (send, newest, success) => button(text('test'), async () => {
   const before = await newest();
   await send();
   for (let polls = 0; polls < TEST_POLLS; polls += 1) {
-    await new Promise((resolve) => { setTimeout(resolve, 1000); });
+    await sleep(1000);
     const tried = await newest();
     if (tried && JSON.stringify(tried) !== JSON.stringify(before)) {
       return tried.delivered ? text(success) : Promise.reject(new Error(text('test-failed', tried.outcome)));

@@ -1,111 +1,172 @@
-// Sends the waiting answers of all conversations.
+// Sends the waiting answers, edits, deletions and reactions of all conversations, each conversation's in order.
 //
-// The outbox is the browser's storage, where the chat keeps each answer until a hub confirms it. The open conversation sends its own, and
-// this page sends all others. Another tab may send the same answer: hubs recognise it by its number.
+// The outbox is the browser's storage, where the chat keeps each of these *actions* until a hub confirms it. The open conversation sends its
+// own, and this page sends all others. Another tab may send the same action: hubs recognise an answer by its number.
 
-import { isSentElsewhere, isUnwritten, mayDouble, nextPause, requestOf, sessionOf } from '../chat/core/retry.js';
+import { isDoubtful, isSentElsewhere, isUnwritten, nextPause, requestOf, setField, titleOf } from '../chat/core/retry.js';
 import { Signal } from '../chat/core/signal.js';
-import { call, currentSession, isRefusal, RequestError } from './api.js';
-import { fetchProfile } from './profile.js';
-import { store, stored, storedEntries } from './storage.js';
+import { shortened } from '../chat/core/text.js';
+import { later, listen } from '../chat/state/lifetime.js';
+import { store } from '../chat/state/store.js';
+import { isolated } from '../chat/view/dom.js';
+import { currentSession, isRefusal, RequestError } from './api.js';
+import { deliver, lookUp } from './delivery.js';
+import { person } from './person.js';
 import { text } from './texts.js';
 
-/** @typedef {import('../chat/core/retry.js').Pending & { envelope: import('../chat/core/retry.js').Envelope }} Answer */
+/** @typedef {import('../chat/core/retry.js').Pending & { envelope: import('../chat/core/retry.js').Envelope }} Action */
 
-const WAITING = /^loop-chat\/.*\/waiting\/\d+$/;
-/** An answer is usually confirmed within this time, and until then nothing marks it. */
+const WAITING = /\/waiting\/\d+$/;
+/** An action is usually confirmed within this time, and until then nothing marks it. */
 const USUAL_MS = 1000;
+const EXCERPT_MAX = 40;
 
 let isSending = false;
+/** The page is on its way to another hub. */
+let hasLeft = false;
 let pauseMs = 0;
 let timer = 0;
 
-/** @returns {[string, Answer][]} These are the keys and answers of whoever is logged in, the oldest first. */
+/** @returns {[string, Action][]} These are the names and actions of whoever is logged in, the oldest first. */
 function entries() {
-  const own = storedEntries(WAITING).filter(([, answer]) => answer?.envelope?.author === outbox.author);
-  const here = own.filter(([, answer]) => !isSentElsewhere(answer, Date.now()));
-  return here.sort(([, one], [, other]) => one.writtenAt - other.writtenAt);
+  const all = store.names(WAITING).map((name) => /** @type {[string, Action]} */ ([name, store.get(name)]));
+  const own = all.filter(([, action]) => action?.envelope?.author === person.user && !isSentElsewhere(action, Date.now()));
+  return own.sort(([, one], [, other]) => one.writtenAt - other.writtenAt);
 }
 
 /**
- * @param {string} forum
- * @param {{ reply_to: number }} body
- * @returns {Promise<unknown>}
+ * Returns the name under which the id of the newest confirmed answer is stored, in the conversation of an action.
+ * @param {string} name
  */
-async function post(forum, body) {
-  try {
-    return await call('POST', 'messages', { forum, ...body });
-  } catch (error) {
-    if (isRefusal(error) && error.status === 404 && body.reply_to) {
-      // The original was deleted meanwhile.
-      return post(forum, { ...body, reply_to: 0 });
-    }
-    throw error;
+export const sentNameOf = (name) => name.replace(WAITING, '/sent');
+
+/** @param {string} name */
+const lastSentId = (name) => Number(store.get(sentNameOf(name)));
+
+/**
+ * Changes an action. One that another page has sent or discarded is not stored again.
+ * @param {string} name
+ * @param {Partial<Action>} changes
+ */
+const update = (name, changes) => store.get(name) && store.set(name, { ...store.get(name), ...changes });
+
+/**
+ * @param {string} name
+ * @param {number} id This is an answer's new id.
+ */
+function confirm(name, id) {
+  if (id > lastSentId(name)) {
+    store.set(sentNameOf(name), id);
+  }
+  store.set(name, null);
+}
+
+/**
+ * Stores that an action may arrive from now on, and what a later search for it needs.
+ * @param {string} name
+ * @param {Action} action
+ */
+function noteAttempt(name, action) {
+  if (!action.triedAt) {
+    const afterId = lastSentId(name);
+    // With the id of a typing notice that is older than the previous answer, this answer would stand before it.
+    const sid = Number(action.sid) < afterId ? '' : action.sid;
+    setField(action, 'ses', currentSession());
+    update(name, Object.assign(action, { triedAt: Date.now(), afterId, sid }));
   }
 }
 
 /**
- * Resolves with whether the conversation's next answer may go.
- * @param {string} key
- * @param {Answer} answer
+ * Resolves with whether the conversation's next action may go.
+ * @param {string} name
+ * @param {Action} action
  */
-async function send(key, answer) {
-  const update = (/** @type {Partial<Answer>} */ changes) => stored(key) && store(key, { ...stored(key), ...changes });
-  const request = requestOf(answer);
-  // Hubs recognise an answer only for a while, and only in the session of its first attempt.
-  if (!request || mayDouble(answer, Date.now()) || (answer.triedAt && sessionOf(answer) !== currentSession())) {
-    update({ refusal: text(request ? 'perhaps-sent' : 'no-recipient') });
-    return true;
-  }
-
-  // The session may have ended while the answer waited, and then a hub would take it for a new guest's.
-  const profile = await fetchProfile().catch(() => null);
-  if (profile?.user !== answer.envelope.author || !stored(key)) {
-    return false;
-  }
-
-  const fields = Object.entries({ ...Object.fromEntries(answer.fields), ses: currentSession() });
-  update({ fields, triedAt: answer.triedAt || Date.now() });
+async function send(name, action) {
+  const { triedAt } = action;
+  noteAttempt(name, action);
   try {
-    await post(answer.envelope.forum, request.body);
-    store(key, null);
+    confirm(name, await deliver(action));
     return true;
   } catch (error) {
     if (error instanceof RequestError) {
       pauseMs = Math.max(pauseMs, 1000 * error.waitSeconds);
-      if (isUnwritten(error.status) && !stored(key)?.hasLeft) {
-        update({ triedAt: answer.triedAt });
+      if (isUnwritten(error.status) && !store.get(name)?.hasLeft) {
+        update(name, { triedAt });
       }
     }
     if (isRefusal(error)) {
-      update({ refusal: error.message });
+      update(name, { refusal: action.change && error.status === 404 ? text('quote-missing') : error.message });
     }
     return isRefusal(error);
   }
 }
 
+/**
+ * Settles an answer whose earlier attempt the hubs would not recognise. Resolves with whether the conversation's next action may go.
+ * @param {string} name
+ * @param {Action} answer
+ */
+async function resolveDoubt(name, answer) {
+  const arrival = await lookUp(answer);
+  // Another page may have settled the doubt meanwhile.
+  if (arrival === 'unanswered' || store.get(name)?.triedAt !== answer.triedAt) {
+    return false;
+  }
+  if (arrival === 'missing') {
+    update(name, { triedAt: 0, sid: '' });
+    return advance(name);
+  }
+  if (arrival === 'unclear') {
+    update(name, { refusal: text('perhaps-sent') });
+  } else {
+    confirm(name, arrival);
+  }
+  return true;
+}
+
+/**
+ * Brings a conversation's oldest open action to its end, if it can. Resolves with whether the next one may go.
+ * @param {string} name
+ * @returns {Promise<boolean>}
+ */
+async function advance(name) {
+  // The session may have ended while the action waited, and then an older hub would take it for a new guest's.
+  const profile = await person.check();
+  /** @type {Action | null} */
+  const action = store.get(name);
+  if (!action || action.refusal) {
+    return true;
+  }
+  if (!profile || hasLeft || outbox.isOpen(action.envelope.conversation)) {
+    return false;
+  }
+  if (!requestOf(action)) {
+    update(name, { refusal: text('no-recipient') });
+    return true;
+  }
+  return isDoubtful(action, currentSession(), Date.now()) ? resolveDoubt(name, action) : send(name, action);
+}
+
 async function flush() {
   outbox.changed.emit();
-  if (isSending) {
+  if (isSending || hasLeft) {
     return;
   }
   isSending = true;
-  storedEntries(WAITING).filter(([, answer]) => answer && isSentElsewhere(answer, Date.now())).forEach(([key]) => store(key, null));
+  store.names(WAITING).filter((name) => isSentElsewhere(store.get(name) ?? {}, Date.now())).forEach((name) => store.set(name, null));
   pauseMs = nextPause(pauseMs, 0);
   // A conversation whose peers are away must not hold up the others.
   const heldUp = new Set();
-  for (const [key, { envelope: { conversation, author } }] of entries()) {
-    // The answer may have been sent or deleted while those before it were on their way.
-    const answer = author === outbox.author && stored(key);
-    const isDue = answer && !answer.refusal && !heldUp.has(conversation);
-    if (isDue && (outbox.isOpen(conversation) || !await send(key, answer))) {
+  for (const [name, { refusal, envelope: { conversation } }] of entries()) {
+    const isDue = !refusal && !heldUp.has(conversation);
+    if (isDue && (outbox.isOpen(conversation) || !await advance(name))) {
       heldUp.add(conversation);
     }
   }
   isSending = false;
 
   outbox.changed.emit();
-  if (entries().some(([, answer]) => !answer.refusal)) {
+  if (entries().some(([, action]) => !action.refusal)) {
     flushIn(pauseMs);
   }
 }
@@ -113,22 +174,24 @@ async function flush() {
 /** @param {number} ms */
 function flushIn(ms) {
   clearTimeout(timer);
-  timer = window.setTimeout(flush, ms);
+  timer = later(flush, ms);
 }
+
+/**
+ * Says what an action does.
+ * @param {Action} action
+ */
+export const describe = ({ change, words }) => (change ? `${titleOf(change, text)} “${isolated(shortened(words, EXCERPT_MAX))}”` : words);
 
 export const outbox = {
   changed: new Signal(),
-  /** This user is logged in. It is 0 if nobody is. */
-  author: 0,
   /** @type {(conversation: string) => boolean} Whether a conversation's chat runs in this page. */
   isOpen: () => false,
 
-  isEmpty: () => entries().length === 0,
+  /** Lists the actions that are refused, or take longer than usual. */
+  overdue: () => entries().map(([, action]) => action).filter((action) => action.refusal || Math.abs(Date.now() - action.writtenAt) >= USUAL_MS),
 
-  /** Lists the answers that are refused, or take longer than usual. */
-  overdue: () => entries().map(([, answer]) => answer).filter((answer) => answer.refusal || Math.abs(Date.now() - answer.writtenAt) >= USUAL_MS),
-
-  /** Tries soon, because there is a new answer, a conversation was closed, or the connection is back. */
+  /** Tries soon, because there is a new action, a conversation was closed, or the connection is back. */
   wake() {
     pauseMs = 0;
     outbox.changed.emit();
@@ -136,19 +199,23 @@ export const outbox = {
   },
 
   discardRefused() {
-    entries().filter(([, { refusal, envelope }]) => refusal && !outbox.isOpen(envelope.conversation)).forEach(([key]) => store(key, null));
+    entries().filter(([, { refusal, envelope }]) => refusal && !outbox.isOpen(envelope.conversation)).forEach(([name]) => store.set(name, null));
     outbox.changed.emit();
   },
 
-  /** The answers go to another hub. What stays here is sent again only if it is surely recognised. */
+  /** The actions go to another hub. What stays here is sent again only if it is surely recognised. */
   noteLeft() {
-    entries().forEach(([key, answer]) => store(key, { ...answer, triedAt: answer.triedAt || Date.now(), hasLeft: true }));
-    outbox.author = 0;
+    for (const [name, action] of entries()) {
+      noteAttempt(name, action);
+      update(name, { hasLeft: true });
+    }
+    hasLeft = true;
   },
 };
 
+outbox.changed.on(() => { person.hasWaitingAnswers = entries().length > 0; });
 // The conversation's frame, or another tab, has changed the outbox.
-window.addEventListener('storage', ({ key, oldValue }) => {
+listen(window, 'storage', ({ key, oldValue }) => {
   if (WAITING.test(key ?? '')) {
     outbox.changed.emit();
     if (oldValue === null) {
@@ -156,4 +223,4 @@ window.addEventListener('storage', ({ key, oldValue }) => {
     }
   }
 });
-window.addEventListener('online', outbox.wake);
+listen(window, 'online', outbox.wake);

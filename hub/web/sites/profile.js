@@ -1,19 +1,18 @@
 // A person's own account: the name under which they answer, which is the same in every chat, and their password.
 
-import { cleanName, isMadeUp } from '../chat/core/people.js';
+import { cleanName } from '../chat/core/people.js';
+import { store } from '../chat/state/store.js';
 import { h } from '../chat/view/dom.js';
-import { script, tellChats } from './api.js';
+import { currentSession, script } from './api.js';
+import { noteOwnPassword } from './choices.js';
 import { field, line, onSubmit, submit } from './dom.js';
-import { store, stored } from './storage.js';
+import { person, sendPassword } from './person.js';
 import { language, text } from './texts.js';
 
-/** @typedef {{ user: number, email: string, name: string }} Profile An empty address: nobody is logged in. An empty name: they have given none. */
+/** @typedef {import('./person.js').Profile} Profile */
 
-/** @returns {Promise<Profile>} */
-export async function fetchProfile() {
-  const { user, email, name } = JSON.parse(await script('session', {}));
-  return { user: Number(user), email, name: isMadeUp(name) ? '' : name };
-}
+/** Has the open chats of this browser ask what their visitor is called. The time makes the stored value a new one. */
+const tellChats = () => store.set('user', [currentSession(), person.user, Date.now()]);
 
 /**
  * @param {Profile} profile
@@ -31,15 +30,6 @@ export function nameForm({ email, name }, saved) {
   });
 }
 
-/** @param {string} email Hubs do not know who has chosen a password, so only this browser remembers it. */
-const ownPasswordKey = (email) => `loop-sites/own-password/${email.toLowerCase()}`;
-
-/** @param {string} email */
-export const hasOwnPassword = (email) => Boolean(stored(ownPasswordKey(email)));
-
-/** @param {string} email */
-export const noteOwnPassword = (email) => store(ownPasswordKey(email), true);
-
 /**
  * @param {Profile} profile
  * @param {string} handedOver This is the current password if the dashboard has passed it on, and otherwise empty.
@@ -52,12 +42,11 @@ export function passwordForm({ email }, handedOver, saved) {
   const account = h('input', { autocomplete: 'username', value: email, hidden: true });
   const form = h('form', { name: 'password' }, account, field('old-password', current), field('new-password', next), submit('change-password'));
   return onSubmit(form, async () => {
-    const answer = await script('confirm.php', { 'email_modified': 'false', 'email-opt': email, 'pd': current.value, 'newpd': next.value, 'lang': language });
+    const answer = await sendPassword({ 'email_modified': 'false', 'email-opt': email, 'pd': current.value, 'newpd': next.value });
     if (!answer.includes('LOGGED_IN')) {
       throw new Error(text('wrong-password'));
     }
     noteOwnPassword(email);
-    tellChats();
     await saved();
     return text('saved');
   });

@@ -2,6 +2,7 @@
 // of the service worker, under a scope that has no page.
 
 import { Signal } from '../chat/core/signal.js';
+import { lifetime, withinRun } from '../chat/state/lifetime.js';
 import { ask, currentSession } from './api.js';
 import { deviceOf, readNote, removeNotes, renew, siteOf, writeNote } from './renewal.js';
 import { language, text } from './texts.js';
@@ -46,7 +47,7 @@ const subscriptionOf = async (site) => (await registrations(site))[0]?.pushManag
 export async function showPush(site) {
   /** @type {[{ push: { devices: Device[] } }, PushSubscription | null | undefined]} */
   const [{ push: { devices } }, subscription] = await Promise.all([ask(site, { show_push: {} }), subscriptionOf(site)]);
-  return { devices, own: await deviceOf(devices, subscription) };
+  return { devices, own: await withinRun(deviceOf(devices, subscription)) };
 }
 
 /**
@@ -81,7 +82,7 @@ async function findOrRenew(site) {
     return own;
   }
   // After a failure, the page says that notifications have ended, and tries again with its next look.
-  const isRenewed = await renew(registration, currentSession()).catch(() => null);
+  const isRenewed = await withinRun(renew(registration, currentSession())).catch(() => null);
   if (isRenewed === false && !isTurningOn) {
     await unregister(registration);
     await noteDevice(site, 0);
@@ -113,12 +114,15 @@ export async function ownDevice(site) {
   }
 }
 
+/** @param {ServiceWorkerRegistration} registration */
+const closeNotifications = async (registration) => (await registration.getNotifications()).forEach((shown) => shown.close());
+
 /**
  * Ends a subscription at its push service, and takes its notifications off the screen.
  * @param {ServiceWorkerRegistration} registration
  */
 async function unregister(registration) {
-  (await registration.getNotifications()).forEach((shown) => shown.close());
+  await closeNotifications(registration);
   await registration.unregister();
 }
 
@@ -173,3 +177,6 @@ export async function turnOn(site) {
     isTurningOn = false;
   }
 }
+
+// Notifications show what visitors have written, which the next person must not read.
+lifetime.ending.on(async () => Promise.allSettled((await registrations('')).map(closeNotifications)));

@@ -6,22 +6,23 @@ import { avatar, renderTime } from '../chat/view/parts.js';
 import { attempt } from './dom.js';
 import { LIST_STEPS, moveByKeys, setTabStop } from './keys.js';
 import { markOf, nameOf } from './messages.js';
-import { outbox } from './outbox.js';
+import { describe, outbox } from './outbox.js';
 import { briefly, text } from './texts.js';
 
 /** @typedef {import('./conversation.js').Conversation} Conversation */
 
 /**
  * @param {Conversation} conversation
- * @param {boolean} hasUnsent
+ * @param {import('./outbox.js').Action | undefined} unsent This is the oldest of its actions that wait.
  */
-function renderRow(conversation, hasUnsent) {
+function renderRow(conversation, unsent) {
   const { id, user_id: user, name, at_s: at, answered, done } = conversation;
-  const state = hasUnsent ? h('strong', { className: 'failed' }, `${text('not-sent')} · `) : answered && h('i', {}, `${text('answered')} · `);
+  const state = unsent ? h('strong', { className: 'failed' }, `${text('not-sent')} · `) : answered && h('i', {}, `${text('answered')} · `);
+  const excerpt = unsent?.change ? describe(unsent) : plainText(conversation.text, text('picture'));
   return h('button', { type: 'button', value: id, className: `row${answered || done ? '' : ' unanswered'}` },
     avatar({ user, shown: name || 'Anon 0' }),
     h('span', { className: 'by' }, h('b', {}, h('bdi', {}, nameOf(conversation))), ...markOf(conversation), renderTime(at, briefly(at))),
-    h('span', { className: 'excerpt' }, state || '', h('bdi', {}, plainText(conversation.text, text('picture')))));
+    h('span', { className: 'excerpt' }, state || '', h('bdi', {}, excerpt)));
 }
 
 /** @param {(conversation: Conversation) => Promise<void>} open */
@@ -39,8 +40,8 @@ export function createRows(open) {
    * @param {Conversation[]} [conversations]
    */
   function draw(openId, conversations = shown) {
-    const unsent = outbox.overdue().map(({ envelope }) => envelope.conversation);
-    const look = JSON.stringify([conversations, openId, unsent, new Date().getDate()]);
+    const unsent = outbox.overdue();
+    const look = JSON.stringify([conversations, openId, unsent.map(({ number }) => number), new Date().getDate()]);
     if (look === drawn) {
       return;
     }
@@ -50,7 +51,7 @@ export function createRows(open) {
 
     drawn = look;
     shown = conversations;
-    rows = shown.map((one) => Object.assign(renderRow(one, unsent.includes(one.id)), {
+    rows = shown.map((one) => Object.assign(renderRow(one, unsent.find(({ envelope }) => envelope.conversation === one.id)), {
       ariaCurrent: one.id === openId ? 'true' : null,
       onclick: () => attempt(() => open(one)),
     }));

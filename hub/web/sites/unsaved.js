@@ -1,11 +1,13 @@
 // Keeps what somebody has typed into a panel's form until it is saved, or until they agree to lose it.
 
+import { listen } from '../chat/state/lifetime.js';
+import { body } from '../chat/view/dom.js';
 import { text } from './texts.js';
 
-/** These forms are not in the page, because their session has ended. They return when the same person logs in again. */
-let setAside = { user: 0, site: '', panel: '', forms: /** @type {HTMLFormElement[]} */ ([]) };
+/** This names the site and the panel that are shown. */
+let shownPlace = '';
 
-const shownForms = () => /** @type {HTMLFormElement[]} */ ([...document.querySelectorAll('#panel form[name][data-edited]')]);
+const shownForms = () => /** @type {HTMLFormElement[]} */ ([...body.querySelectorAll('#panel form[name][data-edited]')]);
 
 /**
  * @param {HTMLElement} form Only a form with a name is kept.
@@ -13,10 +15,10 @@ const shownForms = () => /** @type {HTMLFormElement[]} */ ([...document.querySel
  */
 export const markEdited = (form, isEdited) => form.toggleAttribute('data-edited', isEdited);
 
-export const hasUnsaved = () => shownForms().length + setAside.forms.length > 0;
+export const hasUnsaved = () => shownForms().length > 0;
 
 /** A request that is still on its way may fail, and then only its form has what was typed. */
-export const isSaving = () => Boolean(document.querySelector('#panel form[name][aria-busy=true]'));
+export const isSaving = () => Boolean(body.querySelector('#panel form[name][aria-busy=true]'));
 
 /** Asks if anything is not saved. Returns whether the page may go on, and then forgets it. */
 export function mayDiscard() {
@@ -24,33 +26,20 @@ export function mayDiscard() {
     return false;
   }
   shownForms().forEach((form) => markEdited(form, false));
-  setAside.forms = [];
   return true;
 }
-
-/**
- * Returns the panel in which this person has left something unsaved, or an empty name.
- * @param {number} user
- * @param {string} site
- */
-export const unsavedPanel = (user, site) => (setAside.forms.length && setAside.user === user && setAside.site === site ? setAside.panel : '');
 
 /**
  * Replaces the content of the panel. An edited form takes the place of the new form with its name.
  * @param {HTMLElement} element
  * @param {HTMLElement[]} content
- * @param {{ user: number, site: string, panel: string }} place
+ * @param {string} place It names the site and the panel.
  */
 export function replacePanel(element, content, place) {
-  const forms = [...setAside.forms, ...shownForms()];
+  const forms = place === shownPlace ? shownForms() : [];
+  shownPlace = place;
   element.replaceChildren(...content);
-  if (!place.site) {
-    setAside.forms = forms;
-    return;
-  }
-
-  const isSamePlace = setAside.user === place.user && setAside.site === place.site && setAside.panel === place.panel;
-  for (const form of isSamePlace ? forms : []) {
+  for (const form of forms) {
     const fresh = [...element.querySelectorAll('form')].find((one) => one.getAttribute('name') === form.getAttribute('name'));
     if (fresh) {
       fresh.replaceWith(form);
@@ -58,7 +47,6 @@ export function replacePanel(element, content, place) {
       element.append(form);
     }
   }
-  setAside = { ...place, forms: [] };
 }
 
-window.addEventListener('beforeunload', (event) => (hasUnsaved() || isSaving()) && event.preventDefault());
+listen(window, 'beforeunload', (event) => (hasUnsaved() || isSaving()) && event.preventDefault());

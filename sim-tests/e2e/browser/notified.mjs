@@ -52,7 +52,7 @@ function standInForService() {
     return this.getSubscription();
   };
   window.alerts = [];
-  window.Notification = new Proxy(Notification, { construct: (_, [title]) => ({ at: window.alerts.push(title) }) });
+  window.Notification = new Proxy(Notification, { construct: (_, [title]) => ({ at: window.alerts.push(title), close() {} }) });
   document.hasFocus = () => false;
 }
 
@@ -65,7 +65,7 @@ async function logsIn({ olga: { page }, front, desk }, address = OLGA) {
   await page.locator('#account').waitFor();
 }
 
-/** A tab that was opened before the log-in still has the old session, and must not store it over the new one. */
+/** A tab that was opened before the login follows it, and must not store the old session over the new one. */
 async function logsInBesideAnOlderTab(day) {
   const { olga, front, desk } = day;
   const olderTab = await olga.page.context().newPage();
@@ -81,18 +81,9 @@ async function logsInBesideAnOlderTab(day) {
   await eventually('the older tab sees the new session', async () => (await storedSession()).every((value) => !value.includes(oldSession)));
   const afterLogIn = await storedSession();
 
-  // A tab that becomes visible asks for the counts, and sets its title when it has the answer.
   await olderTab.bringToFront();
-  await olderTab.evaluate(() => {
-    document.title = '';
-    document.dispatchEvent(new Event('visibilitychange'));
-  });
-  await olderTab.waitForFunction(() => document.title);
-  assert.deepEqual(await storedSession(), afterLogIn);
-
-  // In its old session, the tab would find no sites, and would end their notifications in this browser.
-  await olderTab.evaluate((site) => { window.location.hash = site; }, desk.id);
   await olderTab.locator('#tabs').waitFor();
+  assert.deepEqual(await storedSession(), afterLogIn);
 
   await olderTab.close();
   await olga.comesToFront();
@@ -338,9 +329,10 @@ async function hearsOfATypo({ olga, cleo, desk }) {
   await cleo.page.locator('#contact').getByText('Follow the link in our mail').waitFor();
 }
 
-/** The page is left first, because the answer to a request in flight, or a chat that is loading, may set a session's cookie again. */
+/** This is done on a page without scripts, because the answer to a request in flight, or a chat that is loading, may store the session again. */
 async function losesSession(page) {
-  await page.goto('about:blank');
+  await page.goto(new URL('hubs.json', page.url()).href);
+  await page.evaluate(() => localStorage.removeItem('loop-chat/session'));
   await page.context().clearCookies();
 }
 
@@ -360,13 +352,20 @@ async function sharesTheBrowser(day) {
   assert.equal(await registrations(), 1);
 }
 
+/** The hub hears of the logout only later, so the browser has to end its subscription by itself. */
 async function logsOut({ olga: { page }, desk }) {
-  assert.equal((await desk.act({ show_push: {} })).push.devices.length, 1);
+  const devices = async () => (await desk.act({ show_push: {} })).push.devices.length;
+  await page.route('**/logout.php', (route) => route.abort());
   await page.locator('#account summary').click();
   await page.locator('#logout').click();
   await page.locator('#login').waitFor();
-  assert.deepEqual((await desk.act({ show_push: {} })).push.devices, []);
-  assert.equal(await page.evaluate(async () => (await navigator.serviceWorker.getRegistrations()).length), 0);
+  await eventually('the subscription and its note are gone', () => page.evaluate(async () => {
+    const left = [...await navigator.serviceWorker.getRegistrations(), ...await (await caches.open('loop-push')).keys()];
+    return left.length === 0;
+  }));
+  assert.equal(await devices(), 1);
+  await page.unroute('**/logout.php');
+  await eventually('the hub has forgotten the device', async () => await devices() === 0);
 }
 
 export default async (person) => {

@@ -78,7 +78,27 @@ export const userOf = (address) => Number(address.split(':')[1]) || 0;
  * Returns the session of an action's first attempt. Hubs recognise a post by its session, number and text.
  * @param {Pending} action
  */
-export const sessionOf = (action) => new Map(action.fields).get('ses');
+const sessionOf = (action) => new Map(action.fields).get('ses');
+
+/**
+ * Returns whether hubs would not recognise a post's earlier attempt, so that a page has to look for it before it tries again.
+ * @param {Pending} action
+ * @param {string} session The page has this session now.
+ * @param {number} now
+ */
+export const isDoubtful = (action, session, now) => !action.change && (mayDouble(action, now) || (action.triedAt > 0 && sessionOf(action) !== session));
+
+/**
+ * Returns the words that stand before the text which a change concerns.
+ * @param {Change} change
+ * @param {(name: string, value?: string) => string} text It returns one of the page's texts.
+ */
+export function titleOf({ text: words, emoji, isOn }, text) {
+  if (emoji) {
+    return text(isOn ? 'adding-reaction' : 'removing-reaction', emoji);
+  }
+  return text(words === undefined ? 'delete-one' : 'editing-message');
+}
 
 /**
  * @param {Pending} action

@@ -5,7 +5,7 @@ import { canSolve, solve } from '../core/proof.js';
 import { isRetryable, isSettled, requestOf, setField } from '../core/retry.js';
 import { account } from './account.js';
 import { read, refusalOf, write } from './api.js';
-import { ownFrame } from './inbox.js';
+import { inbox, listConversation, ownFrame } from './inbox.js';
 import { text } from './page.js';
 import { site } from './site.js';
 
@@ -87,7 +87,8 @@ export async function lookUp(post) {
     return 'unanswered';
   }
   const list = async (/** @type {string} */ before) => {
-    const answer = await read('messages', { ...(before && { before }), limit: 100 });
+    // The forum of a private conversation may have the same answer to another visitor.
+    const answer = await (inbox.isPrivate ? listConversation() : read('messages', { ...(before && { before }), limit: 100 }));
     return answer.value || isRetryable(answer.status) || answer.status === 401 ? answer : { value: { incomplete: true } };
   };
   const arrival = await findArrival(post, { list, isOwn: account.wrote, now: Date.now() });

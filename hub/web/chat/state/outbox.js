@@ -2,7 +2,7 @@
 //
 // An action is repeated while the hub is busy or away. One that is refused stays with the reason, and does not hold up the next.
 
-import { isRetryable, isUnwritten, mayDouble, nextPause, restore, sessionOf, setField } from '../core/retry.js';
+import { isDoubtful, isRetryable, isUnwritten, nextPause, restore, setField } from '../core/retry.js';
 import { Signal } from '../core/signal.js';
 import { account } from './account.js';
 import { isAfterUpgrade, session, signedInSite } from './api.js';
@@ -209,15 +209,12 @@ async function advance(action) {
     timer = later(flush, CHANGED_MS);
   } else if (action.user && action.user !== account.standing?.user) {
     await resolveAuthor(action);
-  } else if (isDoubtful(action)) {
+  } else if (isDoubtful(action, session(), Date.now())) {
     await resolveDoubt(action);
   } else {
     await send(action);
   }
 }
-
-/** @param {Pending} action */
-const isDoubtful = (action) => !action.change && (mayDouble(action, Date.now()) || (action.triedAt > 0 && sessionOf(action) !== session()));
 
 const nextOpen = () => actions.find((action) => !action.isDone && !action.refusal);
 
@@ -324,7 +321,7 @@ export const outbox = {
   leave() {
     const action = nextOpen();
     // An inbox sends failed answers itself.
-    const isDue = action && !isOffline() && !isSessionChanging() && !isDoubtful(action) && !(ownFrame?.envelope && action.hasFailed);
+    const isDue = action && !isOffline() && !isSessionChanging() && !isDoubtful(action, session(), Date.now()) && !(ownFrame?.envelope && action.hasFailed);
     if (isDue && personStore.get(nameOf(action)) && (!action.user || action.user === account.standing?.user)) {
       noteAttempt(action);
       attempt(action);

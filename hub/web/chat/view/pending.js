@@ -1,5 +1,6 @@
 // Shows below the messages the posts that no hub has confirmed yet, and the changes that wait or were refused.
 
+import { titleOf } from '../core/retry.js';
 import { account } from '../state/account.js';
 import { feed, timeline } from '../state/feed.js';
 import { outbox } from '../state/outbox.js';
@@ -27,14 +28,6 @@ function renderState(message) {
   return line;
 }
 
-/** @param {import('../core/retry.js').Change} change */
-function titleOf({ text: words, emoji, isOn }) {
-  if (emoji) {
-    return text(isOn ? 'adding-reaction' : 'removing-reaction', emoji);
-  }
-  return text(words === undefined ? 'delete-one' : 'editing-message');
-}
-
 /**
  * @param {Pending} message
  * @param {number} index
@@ -43,7 +36,7 @@ function render(message, index) {
   const last = timeline.messages.at(-1);
   const { change } = message;
   const goesOn = !message.isPrivate && !change && (index > 0 || (last && !last.isPrivate && account.wrote(last)));
-  const by = h('div', { className: 'by' }, h('b', {}, change ? titleOf(change) : nameOf(account.self())), ...(message.isPrivate ? [privateLabel(message.recipient)] : []));
+  const by = h('div', { className: 'by' }, h('b', {}, change ? titleOf(change, text) : nameOf(account.self())), ...(message.isPrivate ? [privateLabel(message.recipient)] : []));
   const className = `message mine${message.isPrivate ? ' whisper' : ''}${goesOn ? ' goes-on' : ''}`;
   return h('li', { className }, avatar(account.self()), by, renderWords({ text: message.words, mentions: [] }), renderState(message));
 }
