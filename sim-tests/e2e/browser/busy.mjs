@@ -50,7 +50,13 @@ export default async (person, { forum }) => {
   const room = async () => (await ann.place.locator('#scroller').boundingBox()).height;
   const roomBefore = await room();
   const notices = await Promise.all(writers.map((writer, at) => writer.calls('POST', 'typing', { name: `Writer ${at}` })));
-  await Promise.all([ann, ben].map(({ place }) => place.locator('#typists').filter({ hasText: '5 people are typing' }).waitFor()));
+  let isSeen = false;
+  const shown = Promise.all([ann, ben].map(({ place }) => place.locator('#typists').filter({ hasText: '5 people are typing' }).waitFor()));
+  // Hubs show a notice only for seconds, unless it is renewed.
+  while (!isSeen) {
+    await Promise.all(writers.map((writer, at) => writer.calls('POST', 'typing', notices[at])));
+    isSeen = await Promise.race([shown, ann.page.waitForTimeout(4000)]);
+  }
   assert.deepEqual([await room(), await ann.place.locator('#messages > li').count()], [roomBefore, 2], 'they take no room from the messages');
   await Promise.all(writers.map((writer, at) => writer.calls('POST', 'typing', { ...notices[at], stop: true })));
 

@@ -21,7 +21,7 @@ export default async (person, { email }) => {
   await ben.place.locator('#to-owners').click();
   await ben.say('for the owners only');
   await ann.sees('for the owners only');
-  assert.equal(await ann.item('for the owners').locator('.private').count(), 1);
+  assert.match(await ann.item('for the owners').locator('.private').innerText(), /only for .the team/);
   await ben.place.locator('#whisper-cancel').click();
   await ben.say(CODE);
   await cleo.sees(CODE);
@@ -55,7 +55,7 @@ export default async (person, { email }) => {
   // Each takes along what they may read.
   await cleo.place.locator('#settings-open').click();
   const file = await downloaded(cleo.page, () => cleo.page.locator('#download').click());
-  const hasAll = [CODE, 'welcome', 'the last word', "sum;'=1+1, '@A1"].every((words) => file.includes(words));
+  const hasAll = [CODE, 'welcome', 'the last word', '"sum;=1+1, @A1"'].every((words) => file.includes(words));
   assert.ok(hasAll && !file.includes('for the owners'), file);
   await cleo.place.locator('#settings-close').click();
 

@@ -3,7 +3,6 @@ import assert from 'node:assert/strict';
 import { FIREFOX } from './people.mjs';
 
 const NOTICES = /\/api\/v1\/typing/;
-const LOST_AFTER = 330_000; // milliseconds
 
 export default async (person) => {
   const [ann, ben] = [await person('Ann'), await person('Ben')];
@@ -63,11 +62,11 @@ export default async (person) => {
   await ann.page.goto('about:blank');
   await isGone();
 
-  // She types, and her browser has no way to say that she does no more.
+  // She types, and her page renews the notice. Then her network is gone, and the hubs end the notice.
   await ann.open(1);
-  await loseRemovals();
   await ann.type('and then');
   await typist.waitFor();
-  await ben.page.clock.fastForward(LOST_AFTER);
+  await ann.page.waitForRequest((request) => NOTICES.test(request.url()) && request.postDataJSON().typing_id && !isRemoval(request));
+  await ann.page.route(NOTICES, (route) => route.abort());
   await isGone();
 };

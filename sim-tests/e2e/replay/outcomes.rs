@@ -74,6 +74,7 @@ pub const IMPROVED_HERE: &[(&str, &[&str], &str)] = &[
     ),
     ("150", &[".loggedIn", ".subscribeToggle"], ANONYMOUS),
     ("171", &["status", "content type", "body"], "there is a spreadsheet"),
+    ("172", &[".text"], "a visitor without a name is called after their user, as in the chat"),
     ("175", &["status", "body"], "an open forum is downloaded without a login, which PHP always refuses"),
     (
         "180",
@@ -88,8 +89,8 @@ pub const IMPROVED_HERE: &[(&str, &[&str], &str)] = &[
     ),
     (
         "196",
-        &[r#"body ",,,,\n2889;\"Anon 07: http://127.0.0.1:18080/images/im/upl414-123.jpg\";20"#],
-        "dates and numbers have no apostrophe before them",
+        &[r#"body ",,,,\n2889;\"http://127.0.0.1:18080/images/im/upl414-123.jpg\";20"#],
+        "authors have a column of their own, and dates and numbers have no apostrophe before them",
     ),
     ("204", &[".layerUser"], SUBSCRIBES),
     ("225", &["status", "content type", "body", "header"], "the fast host has all of AtomJump's paths"),

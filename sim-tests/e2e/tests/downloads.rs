@@ -40,7 +40,7 @@ pub async fn messages_are_taken_away(system: &System, ann: &str, ben: &str, to_b
 
     let csv = String::from_utf8(download(&system.hub(2), &stranger, "0", "csv").await?)?;
     assert_eq!(csv.lines().count(), 26, "{csv}");
-    assert!(csv.contains(": number 25.\";") && !csv.contains("only for Ben"), "{csv}");
+    assert!(csv.contains(";\"number 25.\";") && !csv.contains("only for Ben"), "{csv}");
     assert!(download(&system.hub(2), &stranger, "0", "excel").await?.starts_with(b"PK"));
     assert_eq!(download(&system.hub(2), &stranger, "0", "avg").await?, b"0");
     Ok(())

@@ -55,7 +55,8 @@ async fn a_reader_misses_no_change_however_old_the_message_and_on_whichever_hub(
 
     let mut stream = ben.follow("forum=busy&cursor=99999999").await?;
     assert_eq!(stream.next(CHANGES).await?["type"], "reset");
-    Ok(())
+
+    crate::names::a_notice_lasts_while_it_is_renewed(&ann, &ben).await
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -68,6 +68,7 @@ mod missing_copies;
 mod model;
 mod moderation;
 mod moving;
+mod names;
 mod newer_backups;
 mod notifications;
 mod nowhere;

@@ -5,8 +5,8 @@ import { isUploaded, linkAt } from './links.js';
 /** A text of more lines is folded. */
 const LINES_MAX = 13;
 const LINE_CHARACTERS = 80;
-// Where a spreadsheet separates by another character than ours, it takes each part of a value for a cell.
-const FORMULA = /((?:^|[,;\t\r\n])[\s"\p{Cc}]*)(?=[=+\-@＝＋－＠])/gu;
+/** A spreadsheet takes a cell for a formula if it begins like this. */
+const FORMULA = /^[\s"\p{Cc}]*[=+\-@＝＋－＠]/u;
 
 /**
  * Drops empty lines around a text, and keeps the indentation of its first line.
@@ -54,8 +54,18 @@ export function shortened(text, charactersMax) {
   return `${characters.slice(0, charactersMax).join('').replace(/\s+\S{0,20}$/u, '')}…`;
 }
 
+/** @param {string} cell */
+const withoutFormula = (cell) => (FORMULA.test(cell) ? `'${cell}` : cell);
+
 /**
- * One line of CSV, in which no cell is a formula.
- * @param {string[]} values
+ * Returns one line of CSV, in which no cell is a formula.
+ *
+ * A spreadsheet that expects semicolons respects only the quotes of a line's first value, and splits the others at each semicolon. So the
+ * text comes first, where nothing inside it has to change.
+ * @param {string} text
+ * @param {string[]} others They have no line breaks.
  */
-export const csvLine = (values) => values.map((value) => `"${value.replace(FORMULA, "$1'").replaceAll('"', '""')}"`).join(',');
+export function csvLine(text, others) {
+  const values = [withoutFormula(text), ...others.map((value) => value.split(';').map(withoutFormula).join(';'))];
+  return values.map((value) => `"${value.replaceAll('"', '""')}"`).join(',');
+}

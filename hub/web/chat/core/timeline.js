@@ -12,6 +12,8 @@ import { personOf } from './people.js';
  * @property {import('./people.js').Author} author
  * @property {string} text
  * @property {boolean} [private]
+ * @property {import('./people.js').Author} [recipient]
+ * @property {boolean} [to_staff]
  * @property {number} [reply_to]
  * @property {boolean} [edited]
  * @property {{ emoji: string, user_ids: number[] }[]} [reactions]
@@ -44,6 +46,8 @@ export function messageOf(sent) {
     // Forms send line breaks as CRLF.
     text: (sent.text ?? '').replace(/\r\n?/g, '\n'),
     isPrivate: sent.private === true,
+    recipient: sent.recipient && personOf(sent.recipient),
+    isToStaff: sent.to_staff === true,
     isEdited: sent.edited === true,
     replyTo: sent.reply_to ?? 0,
     reactions: (sent.reactions ?? []).map(({ emoji, user_ids: users }) => ({ emoji, users })),
@@ -58,7 +62,8 @@ export function messageOf(sent) {
  */
 export function continues(message, before) {
   return before?.author.user === message.author.user && before.author.shown === message.author.shown
-    && before.isPrivate === message.isPrivate && message.at - before.at < GROUP_SECONDS && !message.replyTo;
+    && before.isPrivate === message.isPrivate && before.recipient?.user === message.recipient?.user
+    && message.at - before.at < GROUP_SECONDS && !message.replyTo;
 }
 
 export class Timeline {

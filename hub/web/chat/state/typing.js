@@ -1,10 +1,13 @@
 // Who is typing. Others see that the visitor writes, not what; the notice ends with the message, or with a pause.
+//
+// Hubs show a notice for ten seconds, so the page renews it. If the page or its network is gone, the notice ends by itself.
 
 import { personOf } from '../core/people.js';
 import { isRetryable } from '../core/retry.js';
 import { Signal } from '../core/signal.js';
 import { account } from './account.js';
 import { write } from './api.js';
+import { connection } from './connection.js';
 import { feed } from './feed.js';
 import { later } from './lifetime.js';
 import { uniqueNumber } from './store.js';
@@ -14,14 +17,14 @@ import { uniqueNumber } from './store.js';
 const PAUSE_MS = 10_000;
 /** While so many others type, one more notice would tell nobody anything, and each costs the hubs a write. */
 const MANY = 4;
-/** Of somebody who types for longer, the browser is gone and could not say so. */
-const LOST_MS = 300_000;
+const RENEW_MS = 4000;
 
 /** @type {Notice | null} */
 let current = null;
-let [timer, lostTimer] = [0, 0];
+let pauseTimer = 0;
+let renewTimer = 0;
 /** The hub's last word: it names a few, and counts the others. */
-let told = { named: /** @type {{ person: import('../core/people.js').Person, since: number }[]} */ ([]), unnamed: 0, at: 0 };
+let told = { named: /** @type {import('../core/people.js').Person[]} */ ([]), unnamed: 0 };
 /** A first notice makes the visitor a user. Until the page knows which, it cannot tell its own notice from those of others. */
 let isAnonymous = false;
 
@@ -44,7 +47,8 @@ const rest = (notice) => remove(notice.id, () => notice.isPaused && !notice.isOv
 
 /** @param {Notice} notice */
 async function announce(notice) {
-  [notice.isPaused, isAnonymous] = [false, !account.user];
+  notice.isPaused = false;
+  isAnonymous = !account.user;
   const id = (await write('POST', 'typing', { name: account.name, typing_id: notice.id })).value?.typing_id;
   if (id && notice.isOver && id !== notice.id) {
     // The message was sent without this id, so the notice would stay.
@@ -55,18 +59,14 @@ async function announce(notice) {
       rest(notice);
     }
   }
+  if (notice === current && notice.id) {
+    clearTimeout(renewTimer);
+    renewTimer = later(() => notice === current && !notice.isPaused && announce(notice), RENEW_MS);
+  }
   if (id && isAnonymous) {
     await account.refresh();
   }
   isAnonymous = false;
-  typing.changed.emit();
-}
-
-/** Also when the next of the notices counts as lost. */
-function announceOthers() {
-  const waits = [told.at, ...told.named.map(({ since }) => since)].map((since) => since + LOST_MS - Date.now()).filter((wait) => wait > 0);
-  clearTimeout(lostTimer);
-  lostTimer = waits.length && later(announceOthers, Math.min(...waits));
   typing.changed.emit();
 }
 
@@ -75,19 +75,22 @@ export const typing = {
 
   /** Who else types: some of them, and how many they are. */
   others() {
-    const isFresh = (/** @type {number} */ since) => !isAnonymous && Date.now() - since < LOST_MS;
-    const people = told.named.filter(({ person, since }) => isFresh(since) && person.user !== account.user).map(({ person }) => person);
-    return { people, count: people.length + (isFresh(told.at) ? told.unnamed : 0) };
+    // Without a connection, the page would not learn that they have stopped.
+    if (isAnonymous || connection.state === 'offline') {
+      return { people: [], count: 0 };
+    }
+    const people = told.named.filter((person) => person.user !== account.user);
+    return { people, count: people.length + told.unnamed };
   },
 
   /** A key was pressed. */
   continue() {
-    clearTimeout(timer);
+    clearTimeout(pauseTimer);
     current ??= { id: 0, isPaused: true, isOver: false };
     if (current.isPaused && typing.others().count < MANY) {
       announce(current);
     }
-    timer = later(typing.pause, PAUSE_MS);
+    pauseTimer = later(typing.pause, PAUSE_MS);
   },
 
   pause() {
@@ -101,8 +104,9 @@ export const typing = {
 
   /** The message is sent. Returns its number, and the id of its notice, if others see one. */
   finish() {
-    clearTimeout(timer);
-    const [notice, number] = [current, uniqueNumber()];
+    clearTimeout(pauseTimer);
+    const notice = current;
+    const number = uniqueNumber();
     current = null;
     // One that is being taken back may be gone, and then the message would get another id.
     if (!notice || notice.isPaused) {
@@ -118,11 +122,8 @@ export const typing = {
 
 feed.told.on(({ type, typing: authors = [], count = 0 }) => {
   if (type === 'typing') {
-    const sinceOf = (/** @type {number} */ user) => told.named.find(({ person }) => person.user === user)?.since ?? Date.now();
-    const named = authors.map(personOf).map((person) => ({ person, since: sinceOf(person.user) }));
-    const unnamed = count - named.length;
-    // Each poll repeats the count.
-    told = { named, unnamed, at: unnamed === told.unnamed ? told.at : Date.now() };
-    announceOthers();
+    told = { named: authors.map(personOf), unnamed: count - authors.length };
+    typing.changed.emit();
   }
 });
+connection.changed.on(() => typing.changed.emit());

@@ -5,18 +5,21 @@ import { messageOf } from '../core/timeline.js';
 import { read, refusalOf } from '../state/api.js';
 import { text } from '../state/page.js';
 import { saveFile } from './dom.js';
+import { nameOf, recipientName } from './message.js';
 
 const PAGE = 500;
 
 /** @param {import('../core/timeline.js').Message} message */
-function lineOf({ id, at, author, isPrivate, text: words }) {
+function lineOf(message) {
+  const { id, at, author, isPrivate } = message;
   const time = new Date(Math.min(1000 * at, 2e14)).toISOString().replace('.000', '');
-  return csvLine([String(id), time, isPrivate ? text('private') : '', `${author.shown}: ${words}`]);
+  return csvLine(message.text, [nameOf(author), recipientName(message) ?? '', isPrivate ? text('private') : '', time, String(id)]);
 }
 
 /** Resolves with what to tell the visitor, and whether that is an error. */
 export async function download() {
-  const lines = [csvLine(['heading-number', 'heading-time', 'heading-private', 'heading-text'].map((name) => text(name)))];
+  const headings = ['heading-author', 'heading-recipient', 'heading-private', 'heading-time', 'heading-number'].map((name) => text(name));
+  const lines = [csvLine(text('heading-text'), headings)];
   for (let after = '0'; after;) {
     const answer = await read('messages', { after, limit: PAGE });
     if (!answer.value) {

@@ -8,7 +8,7 @@ import { displayName, handleOf } from '../core/people.js';
 import { account } from '../state/account.js';
 import { onThisHub, page, text } from '../state/page.js';
 import { site } from '../state/site.js';
-import { button, h, icon } from './dom.js';
+import { button, h, icon, isolated } from './dom.js';
 import { media } from './media.js';
 import { awaitPicture } from './offline.js';
 import { link, renderParts } from './parts.js';
@@ -29,7 +29,14 @@ export function badgeOf(person) {
   return role ? [h('span', { className: `role ${role}` }, person.isBot ? '' : icon('shield'), text(`role-${role}`))] : [];
 }
 
-export const privateLabel = () => h('span', { className: 'private' }, icon('lock'), text('private'));
+/**
+ * Returns whom a private message is for, or nothing if that is not known.
+ * @param {import('../core/timeline.js').Message} message
+ */
+export const recipientName = ({ recipient, isToStaff }) => (isToStaff ? text('owners') : recipient && nameOf(recipient));
+
+/** @param {string} [name] This is the recipient's name, if it is known. */
+export const privateLabel = (name) => h('span', { className: 'private' }, icon('lock'), name ? text('private-to', isolated(name)) : text('private'));
 
 /**
  * @param {string} href

@@ -11,13 +11,13 @@ import { site } from '../state/site.js';
 import { composer } from './composer.js';
 import { body, button, byId, dialogById, durationOf, h, inputById, say } from './dom.js';
 import { excerptOf } from './list.js';
-import { nameOf } from './message.js';
+import { nameOf, privateLabel } from './message.js';
 import { goTo } from './reading.js';
 import { scroll } from './scroll.js';
 
 /**
  * @typedef {import('../core/timeline.js').Message} Message
- * @typedef {{ id: string, kind: string, user_id: number, author: string, text: string }} InboxItem
+ * @typedef {{ id: string, kind: string, user_id: number, author: string, private?: boolean, recipient?: string, text: string }} InboxItem
  */
 
 const BAN_SECONDS = [600, 3600, 86_400, 604_800];
@@ -171,7 +171,7 @@ async function showBans() {
 }
 
 /** @param {InboxItem} item */
-function renderInboxItem({ id, kind, user_id: user, author, text: words = '' }) {
+function renderInboxItem({ id, kind, user_id: user, author, private: isPrivate, recipient, text: words = '' }) {
   /** @type {(name: string, action: object) => HTMLElement} */
   const decision = (name, action) => button(name, async () => {
     const { error } = await site.act(action);
@@ -179,9 +179,11 @@ function renderInboxItem({ id, kind, user_id: user, author, text: words = '' }) 
     say(said, error || text('done'), Boolean(error));
   }, text(name));
   const decisions = kind === 'held' ? [decision('approve', { approve: { id } }), decision('discard', { dismiss: { id } })] : [decision('dismiss', { dismiss: { id } })];
-  const label = text(kind === 'held' ? 'for-approval' : kind === 'report' ? 'was-reported' : 'private');
+  const label = kind === 'private' ? '' : text(kind === 'held' ? 'for-approval' : 'was-reported');
+  const reader = recipient ? nameOf({ shown: recipient, user: 0 }) : text('owners');
+  const audience = isPrivate || kind === 'private' ? privateLabel(reader) : '';
   const quote = h('div', { className: 'words', dir: 'auto' }, h('b', {}, h('bdi', {}, nameOf({ shown: author || 'Anon 0', user }))), ': ', words || text('quote-missing'));
-  return h('div', { className: 'inbox-item' }, h('p', {}, label), quote, h('div', { className: 'line' }, ...decisions));
+  return h('div', { className: 'inbox-item' }, h('p', {}, label, ' ', audience), quote, h('div', { className: 'line' }, ...decisions));
 }
 
 /** The newest items of the whole site. The site's own page has the others, and more ways to deal with them. */

@@ -6,7 +6,7 @@ import { account } from '../state/account.js';
 import { inbox } from '../state/inbox.js';
 import { page, text } from '../state/page.js';
 import { h } from './dom.js';
-import { badgeOf, nameOf, privateLabel, renderWords } from './message.js';
+import { badgeOf, nameOf, privateLabel, recipientName, renderWords } from './message.js';
 import { avatar, renderTime } from './parts.js';
 
 /**
@@ -55,7 +55,7 @@ export function renderRow(message) {
   // Only a user can be written to.
   const isRecipient = author.user && !inbox.conversation;
   const signature = isRecipient ? h('button', { type: 'button', className, title: text('write-privately', name) }, name) : h('b', { className }, name);
-  const by = h('div', { className: 'by' }, signature, ...(isPrivate ? [privateLabel()] : []), renderTime(message.at, clock));
+  const by = h('div', { className: 'by' }, signature, ...(isPrivate ? [privateLabel(recipientName(message))] : []), renderTime(message.at, clock));
   const item = h('li', { className: isPrivate ? 'message whisper' : 'message', tabIndex: -1 }, avatar(author), by);
   item.dataset.id = String(message.id);
   if (message.replyTo) {

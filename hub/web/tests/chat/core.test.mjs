@@ -23,7 +23,11 @@ test('a mention is completed from the beginning of any word of a name', () => {
 test('indentation is kept, and characters are counted as hubs count them', () => {
   assert.equal(compose('\n \n  a\n\tb \n', ['http://p']), '  a\n\tb http://p');
   assert.equal(lengthOf('😀\n'), 2);
-  assert.equal(csvLine(['=1', 'a;+"b"']), '"\'=1","a;\'+""b"""');
+});
+
+test('no cell of a CSV file is a formula, and nothing is put inside a text', () => {
+  assert.equal(csvLine(' =1', ['@Ann', 'a;+"b"']), `"' =1","'@Ann","a;'+""b"""`);
+  assert.equal(csvLine('4, -5; =T(1)\n- @Ben', ['Ann, -5']), '"4, -5; =T(1)\n- @Ben","Ann, -5"');
 });
 
 test('a long screenshot keeps its width, and animations and profiles are noticed', () => {
