@@ -38,7 +38,10 @@ pub fn answer(capture: &Capture, ours: &Answer, names: &mut Names) -> Compared {
     let callback = theirs.split('(').next().unwrap_or_default();
     let our_value = ours.jsonp(callback).unwrap_or_default();
     names.learn(theirs, &ours.body, [&their_value["sid"], &our_value["sid"]]);
-    let in_their_names = names.to_theirs(&ours.body);
+    let mut in_their_names = names.to_theirs(&ours.body);
+    if capture.path() == "/download.php" {
+        in_their_names = names::level_nameless(&in_their_names, theirs);
+    }
     let as_there = with_related_texts(lasting(&in_their_names), theirs);
     let text = names::level_dates(&names::level_ago(&as_there, theirs, fast), theirs);
     // A JSONP value travels without its envelope between the parts of the system, and is compared so.

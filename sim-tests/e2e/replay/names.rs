@@ -172,6 +172,12 @@ pub fn level_dates(ours: &str, theirs: &str) -> String {
     level(ours, theirs, "\"timestamp\":\"", |own, said| form(own) == form(said))
 }
 
+/// Replaces the made-up names in our download by theirs. Ours have the number of the author's user, as in the chat.
+pub fn level_nameless(ours: &str, theirs: &str) -> String {
+    let words = |text: &str| text.split_once(": ").map(|(_, words)| words.to_owned());
+    level(ours, theirs, "\"text\":\"Anon ", |own, said| words(own) == words(said))
+}
+
 /// The texts after each `mark` in ours replaced by those in theirs where `is_same` says so.
 fn level(ours: &str, theirs: &str, mark: &str, is_same: impl Fn(&str, &str) -> bool) -> String {
     let value = |text: &str| text.split('"').next().unwrap_or_default().to_owned();

@@ -74,7 +74,6 @@ pub const IMPROVED_HERE: &[(&str, &[&str], &str)] = &[
     ),
     ("150", &[".loggedIn", ".subscribeToggle"], ANONYMOUS),
     ("171", &["status", "content type", "body"], "there is a spreadsheet"),
-    ("172", &[".text"], "a visitor without a name is called after their user, as in the chat"),
     ("175", &["status", "body"], "an open forum is downloaded without a login, which PHP always refuses"),
     (
         "180",
