@@ -6,12 +6,12 @@ use loop_atomjump::{
     Audience, ForumWindow, Message, People, Words, display_name, is_made_up, post::is_to_team,
 };
 use loop_proto::{
-    ids::ForumKey,
+    ids::{ForumId, ForumKey},
     sites::Scope,
     uploads::{UploadName, Variant},
     v1,
 };
-use loop_raft_store::machine::{HubState, sites::SiteRole};
+use loop_raft_store::machine::{Forum, HubState, sites::SiteRole};
 
 /// What an author is to a forum's site.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -101,22 +101,35 @@ impl<'a> Describer<'a> {
 
     /// Returns whether a row is for a site's team or a forum's owners, and not for one person.
     fn is_to_staff(&self, row: &v1::MessageStored) -> bool {
-        let is_of_team = self.role(row.author_id.unwrap_or(0)).is_some();
-        match (Message::from_row(row).audience, self.site) {
-            (Audience::Subscribers, _) => true,
+        match Message::from_row(row).audience {
+            Audience::Subscribers => true,
             // What the team writes to itself names no user.
-            (Audience::Address, _) => is_of_team,
-            // Questions and answers have the same mark. A question names whoever owned the site at that time.
-            (Audience::User(user), Some((site, record))) => {
-                let has_asked = || self.state.sites().conversations_of(site, user).next().is_some();
-                is_to_team(row) && (user == record.owner || !is_of_team && !has_asked())
-            }
-            // Outside sites, a message to the owners goes to the owner's user if nobody subscribes.
-            (Audience::User(user), None) => {
-                self.role(user).is_some() && self.name_known_to(row, user).is_none()
-            }
+            Audience::Address => self.is_by_team(row),
+            Audience::User(user) => self.is_question(row, user) || self.stands_for_subscribers(row, user),
             _ => false,
         }
+    }
+
+    fn is_by_team(&self, row: &v1::MessageStored) -> bool {
+        self.role(row.author_id.unwrap_or(0)).is_some()
+    }
+
+    /// Returns whether a row asks a site's team. Questions and answers have the same mark, but a question names whoever owned the site.
+    fn is_question(&self, row: &v1::MessageStored, recipient: u32) -> bool {
+        let Some((site, record)) = self.site.filter(|_| is_to_team(row)) else { return false };
+        let has_conversation = self.state.sites().conversations_of(site, recipient).next().is_some();
+        let is_to_former_owner = !self.is_by_team(row) && !has_conversation;
+        recipient == record.owner || is_to_former_owner
+    }
+
+    /// Returns whether a recipient owns a forum outside sites that has no group of subscribers. Messages to the team then go to that owner.
+    fn stands_for_subscribers(&self, row: &v1::MessageStored, recipient: u32) -> bool {
+        let forum = self.forum_of(row).filter(|_| self.site.is_none());
+        forum.is_some_and(|forum| forum.access.owner == Some(recipient) && forum.group_user().is_none())
+    }
+
+    fn forum_of(&self, row: &v1::MessageStored) -> Option<&'a Forum> {
+        self.state.forum(ForumId::new(row.forum_id)?)
     }
 
     /// Returns the name under which the author of a row knows a user.
@@ -124,19 +137,28 @@ impl<'a> Describer<'a> {
     /// Anybody can write to any user's id. So this is never the name of an account, or one that was given only to somebody else.
     fn name_known_to(&self, row: &v1::MessageStored, user: u32) -> Option<v1::MessageAuthor> {
         let mut names = self.people.names_of(user);
-        if let Some((_, name)) = names.find(|(reader, _)| reader.is_none() || *reader == row.author_id) {
+        let known = names.find(|(reader, _)| reader.is_none_or(|reader| self.author_reads_as(row, reader)));
+        if let Some((_, name)) = known {
             return Some(name.clone());
         }
-        let (site, _) = self.site.filter(|_| self.role(row.author_id.unwrap_or(0)).is_some())?;
+        let (site, _) = self.site.filter(|_| self.is_by_team(row))?;
         let name = self.state.sites().member(site, user)?.name.clone();
         Some(v1::MessageAuthor { id: user, name, ..Default::default() })
+    }
+
+    /// Returns whether the author of a row reads what is written to `reader`: that is they, their guest, or a group that they subscribe to.
+    fn author_reads_as(&self, row: &v1::MessageStored, reader: u32) -> bool {
+        let Some(author) = row.author_id else { return false };
+        let of_group = self.forum_of(row).filter(|forum| forum.group_user() == Some(reader));
+        let subscribes =
+            of_group.and_then(Forum::subscribers).is_some_and(|all| all.user_ids.contains(&author));
+        subscribes || reader == author || self.state.sites().person(reader) == author
     }
 
     /// Returns the recipient of a private message, if their name is not known yet.
     pub fn unnamed_recipient(&self, row: &v1::MessageStored) -> Option<u32> {
         let user = Message::from_row(row).recipient()?;
-        let is_to_site = self.site.is_some() && self.is_to_staff(row);
-        (!is_to_site && self.name_known_to(row, user).is_none()).then_some(user)
+        (!self.is_to_staff(row) && self.name_known_to(row, user).is_none()).then_some(user)
     }
 
     /// Adds what the hubs know of an author. Staff who have given no name get their saved one, or else their site's.

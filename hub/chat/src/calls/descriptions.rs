@@ -2,7 +2,10 @@
 //!
 //! A row has only the id of its recipient. The name comes from that user's own messages in the forum.
 
-use std::{collections::BTreeSet, net::IpAddr};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
+};
 
 use loop_atomjump::{People, name_with_mark};
 use loop_hub_gateway::{CallError, ClientCall};
@@ -67,7 +70,7 @@ impl Calls {
         if !rows.iter().any(names_people) {
             return Ok(People::default());
         }
-        let forum = origin.forum.and_then(|key| self.log.read(|state| state.forum_by_key(key)));
+        let forum = self.forum_at(origin);
         let recent = |view: &HubView<'_>| Ok(people_of(view.window));
         let mut people = self.windows.read(forum, origin.deadline, recent).await?;
         people.learn(rows);
@@ -100,14 +103,6 @@ impl Calls {
         }
     }
 
-    /// Names the recipient of a private message that was described without a look-up. Its reader has been allowed to see it.
-    pub(crate) async fn name_recipient(&self, origin: Origin, message: &mut v1::ChatMessage) {
-        if let Some(described) = self.describe_again(origin, message.id, &[]).await {
-            message.recipient = described.recipient;
-            message.to_staff = described.to_staff;
-        }
-    }
-
     /// Adds what the hubs know to the messages of `Read` and `Watch`: roles, the names of staff, and recipients.
     ///
     /// `rows` are those of their rows that the caller has at hand.
@@ -128,28 +123,40 @@ impl Calls {
                 message.author_role = author.role.unwrap_or_default();
             }
         });
+
+        let private: Vec<u32> = messages.iter().filter(|one| one.whisper).map(|one| one.id).collect();
+        let described = self.describe_again(origin, &private, rows).await;
         for message in messages {
-            if message.whisper
-                && let Some(described) = self.describe_again(origin, message.id, rows).await
-            {
-                message.to_staff = described.to_staff();
-                message.recipient = described.recipient.as_ref().map(name_with_mark).unwrap_or_default();
-            }
+            let Some(described) = described.get(&message.id) else { continue };
+            message.to_staff = described.to_staff();
+            message.recipient = described.recipient.as_ref().map(name_with_mark).unwrap_or_default();
         }
     }
 
-    /// Describes a private message by its id. Its row is fetched unless it is among `rows`. Returns `None` if it cannot be had now.
-    async fn describe_again(
+    /// Describes messages by their ids, which a reader has been allowed to see. Their rows are fetched unless they are among `at_hand`.
+    ///
+    /// It leaves out those that cannot be had now.
+    pub(crate) async fn describe_again(
         &self,
         origin: Origin,
-        id: u32,
-        rows: &[v1::MessageStored],
-    ) -> Option<v1::ChatMessage> {
-        let forum = self.log.read(|state| state.forum_by_key(origin.forum?))?;
-        let row = match rows.iter().find(|row| row.id == id) {
-            Some(row) => row.clone(),
-            None => self.windows.row(Grant::of_hub(forum), id, origin.deadline).await.ok()??,
-        };
-        self.describe(origin, &[row]).await.ok()?.pop()
+        ids: &[u32],
+        at_hand: &[v1::MessageStored],
+    ) -> BTreeMap<u32, v1::ChatMessage> {
+        let Some(forum) = self.forum_at(origin) else { return BTreeMap::new() };
+        let mut rows = Vec::new();
+        for id in ids {
+            rows.extend(match at_hand.iter().find(|row| row.id == *id) {
+                Some(row) => Some(row.clone()),
+                None => {
+                    self.windows.row(Grant::of_hub(forum), *id, origin.deadline).await.unwrap_or_default()
+                }
+            });
+        }
+        let described = self.describe(origin, &rows).await.unwrap_or_default();
+        described.into_iter().map(|message| (message.id, message)).collect()
+    }
+
+    fn forum_at(&self, origin: Origin) -> Option<ForumId> {
+        self.log.read(|state| state.forum_by_key(origin.forum?))
     }
 }

@@ -365,13 +365,20 @@ impl ForumFollower {
 
 /// Names the recipients in a reader's private events. The journal cannot wait for that look-up.
 async fn name_recipients(calls: &Calls, origin: Origin, batch: &mut Batch) {
+    let messages = batch.iter().filter_map(|shared| shared.event.message.as_ref());
+    let ids: Vec<u32> =
+        messages.filter(|message| message.recipient.is_some()).map(|message| message.id).collect();
+    if ids.is_empty() {
+        return;
+    }
+    let mut described = Box::pin(calls.describe_again(origin, &ids, &[])).await;
     for shared in batch {
-        let Some(message) = shared.event.message.as_ref().filter(|message| message.to.is_some()) else {
+        let id = shared.event.message.as_ref().map(|message| message.id);
+        let Some(v1::ChatMessage { recipient, .. }) = id.and_then(|id| described.remove(&id)) else {
             continue;
         };
-        let mut message = message.clone();
-        Box::pin(calls.name_recipient(origin, &mut message)).await;
-        *shared = SharedEvent::new(v1::ForumEvent { message: Some(message), ..shared.event.clone() });
+        let message = shared.event.message.clone().map(|message| v1::ChatMessage { recipient, ..message });
+        *shared = SharedEvent::new(v1::ForumEvent { message, ..shared.event.clone() });
     }
 }
 
