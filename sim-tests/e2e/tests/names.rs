@@ -97,8 +97,8 @@ pub async fn a_notice_lasts_while_it_is_renewed(ann: &Person, ben: &Person) -> R
     // Each write would have given the row a new time.
     let rows = ben.get("search-chat.php", &[("passcode", "typed")]).await?.json();
     let age = rows["res"][0]["ago"].as_str().context("no age")?;
-    let seconds = age.split_once(" second").and_then(|(seconds, _)| seconds.parse::<u64>().ok());
-    assert!(age.contains("minute") || seconds >= Some(10), "{age}");
+    let seconds = age.split_once(" sec").and_then(|(seconds, _)| seconds.parse::<u64>().ok());
+    assert!(age.contains(" min") || seconds >= Some(10), "{age}");
 
     assert_eq!(stream.next(&["typing"]).await?["count"], 0);
     Ok(())
