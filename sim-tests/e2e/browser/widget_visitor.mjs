@@ -39,6 +39,7 @@ async function logout(ann, forum, address) {
   await writer.says('an answer');
   for (const { page } of [ann, tab]) {
     await page.waitForFunction(() => document.title === '(1) Shop');
+    await page.getByRole('button', { name: 'Chat, Unread: 1' }).waitFor();
   }
 
   const ofAnotherServer = JSON.stringify({ reader: 'other', hubs: ['https://other.example'] });

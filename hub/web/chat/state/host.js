@@ -28,7 +28,7 @@ function tellUnread() {
     unread.identify();
   }
   const { reader } = unread;
-  const marker = unread.marker && { at: unread.marker.at, after: unread.marker.id, read: String(unread.marker.id), words: text('unread'), isAtDesk: site.isAtDesk() };
+  const marker = unread.marker && { at: unread.marker.at, after: unread.marker.id, read: String(unread.marker.id), words: text('unread', '{}'), isAtDesk: site.isAtDesk() };
   const news = { unread: { count: unread.count(), isForYou: unread.messages.some(account.isAddressed) }, marker, reader, hubs: failover.hubs, isStored: isStored() };
   if (JSON.stringify(news) !== told) {
     told = JSON.stringify(news);
