@@ -72,6 +72,10 @@ function navigate() {
 
 /** @param {import('./types.js').Summary} summary */
 function onSummary(summary) {
+  if (isLoggedOut()) {
+    openLoginPage();
+    return;
+  }
   const isFirst = !state.summary;
   state.summary = summary;
   state.isLost = false;

@@ -72,7 +72,7 @@ async function refusedSiteLeavesNothing(page, server) {
   const inventory = () => [server.hubctl('accounts', 'list'), server.hubctl('ids')];
   const before = inventory();
   await open(page, 'Sites');
-  await page.locator('#sites-screen summary', { hasText: 'Create a site' }).click();
+  await page.locator('#sites-screen details', { hasText: 'Create a site' }).evaluate((panel) => panel.setAttribute('open', ''));
   await page.getByLabel('Name of the site').fill('Orchard');
   await page.getByLabel('Owner’s e-mail address').fill('second@example.org');
   await press(page, 'Create the site');

@@ -29,6 +29,8 @@ use crate::{
 
 /// Sites that one account makes for itself.
 const SITES_PER_OWNER_MAX: usize = 20;
+/// The entries that are stored with a new site, such as its owner's invitation, take less than this together.
+const COMPANIONS_BYTES_MAX: u64 = 2048;
 const CREATORS: [&str; 3] = ["accounts", "confirmed", "operator"];
 
 pub(super) fn log_in_first() -> SiteError {
@@ -115,7 +117,7 @@ pub(super) async fn create(cx: &Context<'_>, asked: v1::CreateSite) -> Reply {
 
 /// Tells the operator which quota has no room for a new site.
 fn check_room(state: &HubState, scope: Scope, site: &v1::SiteRecord) -> Result<(), SiteError> {
-    let bytes = Entry::of(scope, Value::Site(Box::new(site.clone()))).bytes();
+    let bytes = Entry::of(scope, Value::Site(Box::new(site.clone()))).bytes() + COMPANIONS_BYTES_MAX;
     let quota = if state.sites().all().len() as u64 >= state.bounds().sites_max {
         "sites"
     } else if !state.has_room_in(scope, Kind::Site, bytes) {

@@ -125,6 +125,7 @@ impl Scene {
             Change::Peer(id, PeerChange::Back { hub }) => {
                 self.peer("peer-back", id, &format!("is connected to h{hub}"))
             }
+            // An archive-only peer is stored as paused while it is in service, so that it gets no forums.
             Change::Peer(id, PeerChange::State(PeerState::Paused))
                 if self.names.get(id).is_some_and(|info| info.archive_only) =>
             {

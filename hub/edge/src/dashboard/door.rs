@@ -48,6 +48,7 @@ impl Door {
 
     /// Returns the name of the logout mark, which all hubs with this token share.
     pub fn logout_mark(&self) -> String {
+        // A pass ends with a code that follows from the token, and does not reveal it.
         let expired = self.0.make(0);
         let code: String = expired.expose().chars().rev().take(MARK_CHARACTERS).collect();
         format!("logged-out-{code}")

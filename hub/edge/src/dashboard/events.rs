@@ -118,6 +118,7 @@ fn describe(cluster: &Snapshot, change: &Change<'_>) -> (Level, String) {
         Change::Hub(hub, HubChange::Lost) => (Warning, format!("Hub {hub} has stopped answering.")),
         Change::Hub(hub, HubChange::Back) => (Good, format!("Hub {hub} is back.")),
         Change::Hub(hub, HubChange::Left) => (Info, format!("Hub {hub} has left the cluster.")),
+        // An archive-only peer is stored as paused while it is in service, so that it gets no forums.
         Change::Peer(peer, PeerChange::State(PeerState::Paused))
             if cluster.peers.get(&peer).is_some_and(|info| info.archive_only) =>
         {

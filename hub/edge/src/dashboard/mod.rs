@@ -334,7 +334,7 @@ impl Dashboard {
 
     /// Why whoever asks is told nothing; `None`: they are an operator.
     fn refusal(&self, parts: &Parts) -> Option<Answer> {
-        if !self.logins(parts).is_empty() {
+        if !self.door.is_marked(&parts.headers) && !self.logins(parts).is_empty() {
             return None;
         }
         match self.desk.admits(parts) {
