@@ -359,7 +359,7 @@ async function sendsWhatAnOlderReleaseStored({ olga, club }) {
   await page.waitForFunction(() => !Object.keys(localStorage).some((key) => key.includes('/waiting/')));
   assert.deepEqual((await textsOf(lea)).slice(0, 3), ['Or two', 'Of course', 'May I bring a friend?']);
   assert.deepEqual((await textsOf(mo)).slice(0, 3), ['On a lead', 'Of course', 'May I bring a dog?']);
-  await opens(olga, 'On a lead');
+  await opens(olga, 'bring a dog');
   assert.equal(await draftOf(olga), 'And no cats');
   await page.locator('#tabs [value=setup]').click();
   await page.locator('#step-password.done').waitFor();
