@@ -27,13 +27,15 @@ function drawBanner(id, items, render) {
 export function showUnsent(openId, open) {
   const actions = outbox.overdue().filter(({ envelope }) => envelope.conversation !== openId);
   const envelopes = new Map(actions.map(({ envelope }) => [envelope.conversation, envelope]));
-  const refused = actions.filter(({ refusal }) => refusal).map((action) => `${describe(action)}\n(${action.refusal})`);
+  const refused = actions.filter(({ refusal }) => refusal).map((action) => `${action.change ? describe(action) : action.words}\n(${action.refusal})`);
   // A conversation that was erased cannot be opened any more, so its actions are discarded here.
   const question = () => [text('discard-unsent-question'), ...refused].join('\n\n');
   const renderConversation = (/** @type {import('../chat/core/retry.js').Envelope} */ { site, conversation, name }) => {
-    const changes = actions.filter(({ change, envelope }) => change && envelope.conversation === conversation);
+    const own = actions.filter(({ envelope }) => envelope.conversation === conversation);
     const opener = Object.assign(button(name, () => open(site, conversation)), { dir: 'auto' });
-    return changes.length ? [opener, h('span', {}, changes.map(describe).join(' · '))] : [opener];
+    const list = own.map(describe).join(' · ');
+    // A name alone would be taken for an answer.
+    return own.some(({ change }) => change) ? [opener, h('span', { title: list }, list)] : [opener];
   };
   drawBanner('unsent', actions.map(({ number, refusal }) => number + refusal), () => [
     h('strong', { className: 'failed' }, text('not-sent')),

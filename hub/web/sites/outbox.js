@@ -181,7 +181,10 @@ function flushIn(ms) {
  * Says what an action does.
  * @param {Action} action
  */
-export const describe = ({ change, words }) => (change ? `${titleOf(change, text)} “${isolated(shortened(words, EXCERPT_MAX))}”` : words);
+export function describe({ change, words }) {
+  const quoted = `“${isolated(shortened(words, EXCERPT_MAX))}”`;
+  return change ? `${titleOf(change, text)} ${quoted}` : quoted;
+}
 
 export const outbox = {
   changed: new Signal(),

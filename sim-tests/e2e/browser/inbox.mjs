@@ -320,7 +320,7 @@ async function changesOnABadLine({ olga, desk }) {
   await olga.place.locator('#picker [value="🎉"]').click();
   await olga.say('See you then');
   await opens(olga, 'green tea');
-  await page.locator('#unsent').filter({ hasText: /Kim.*Delete this message.*None left.*Change a message to.*On Monday.*React with 🎉.*jasmine/ }).waitFor();
+  await page.locator('#unsent').filter({ hasText: /Kim.*Delete this message.*None left.*Change a message to.*On Monday.*React with 🎉.*jasmine.*See you then/ }).waitFor();
   await page.locator('.row').filter({ hasText: /Kim.*Not sent yet.*Delete this message.*None left/ }).waitFor();
   await isFine(olga, 'unsent-changes');
 

@@ -62,7 +62,7 @@ test('edits, deletions and reactions wait in line with answers, however long', a
   serve(() => undefined);
   assert.deepEqual(new Set(await sentWithin(HOUR_MS)), new Set(['PATCH messages/7']));
   const described = outbox.overdue().map((action) => describe(action).replace(/\p{Bidi_Control}/gu, ''));
-  assert.deepEqual(described.slice(0, 4), ['Change a message to “Two kinds”', 'React with 👍 “Oolong?”', 'answer 12', 'Delete this message “Wrong”']);
+  assert.deepEqual(described.slice(0, 4), ['Change a message to “Two kinds”', 'React with 👍 “Oolong?”', '“answer 12”', 'Delete this message “Wrong”']);
 
   serve(({ path }) => (path === 'messages/8' ? problem(404, 'NOT_FOUND') : {}));
   assert.deepEqual(await sentWithin(60_000), ['PATCH messages/7', 'PUT messages/6/reactions/👍', 12, 'DELETE messages/8', 'PATCH messages/8']);
