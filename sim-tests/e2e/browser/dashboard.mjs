@@ -69,7 +69,7 @@ async function opensToAnybody(page) {
  * @param {Server} server
  */
 async function refusedSiteLeavesNothing(page, server) {
-  const inventory = () => [server.hubctl('accounts', 'list'), server.hubctl('ids')];
+  const inventory = () => [server.hubctl('accounts', 'list', '--json'), server.hubctl('ids')];
   const before = inventory();
   await open(page, 'Sites');
   await page.locator('#sites-screen details', { hasText: 'Create a site' }).evaluate((panel) => panel.setAttribute('open', ''));
