@@ -51,9 +51,12 @@ export default async (person, { forum, email }) => {
   await home.sees('secret for Ann');
   assert.equal(await home.place.locator('#message').inputValue(), 'secret draft of Ann');
 
-  // They are the account's on each device.
-  await library.page.reload();
+  // They are the account's on each device, also if the page learns that after it has drawn them.
+  await library.page.goto('about:blank');
+  const release = await library.holdsBack(/\/session\?.*passcode=/);
+  await library.open(1);
   await library.sees('secret for Ann');
+  release();
   await eventually(async () => {
     assert.deepEqual(await library.place.locator('#messages .mine .words').allTextContents(), ['comment of Ann', 'secret from Ann']);
   });

@@ -65,10 +65,7 @@ const ENDINGS = {
     await isAccessible(someone, 'the warning of unsent messages');
     await someone.place.locator('#settings-close').click();
     await logsOut(someone);
-
-    // Only a hub can remove the cookie `ses_next`, which no script can read.
-    const traces = await tracesOf(someone, [secret(''), address, session]);
-    assert.deepEqual(traces.filter((trace) => !trace.startsWith('cookie ses_next')), []);
+    assert.deepEqual(await tracesOf(someone, [secret(''), address, session]), []);
     assert.equal((await api(session, 'me')).email, address, 'the hub has heard nothing yet');
 
     // The logout outlasts its page.

@@ -9,6 +9,7 @@ import { hasSentAll, messagesFor } from './visitor.mjs';
 
 const recorded = await readFile(new URL('../fixtures/browser-storage-1.0.0.json', import.meta.url), 'utf8');
 const RECORDED_FORUM = 'teaguest';
+const RECORDED_NUMBER = '3153613916784793';
 const TEXTS = ['before the upgrade', 'during the upgrade'];
 
 const CASES = [
@@ -17,10 +18,11 @@ const CASES = [
   { minutesAgo: 13, hasArrived: true },
 ];
 
-/** Returns the recorded storage for another forum. Its message was tried so many minutes ago. */
+/** Returns the recorded storage for another forum. Its message has a new number, and was tried so many minutes ago. */
 function storageFor(forum, minutesAgo) {
   const triedAt = Date.now() - minutesAgo * 60_000;
-  return JSON.parse(recorded.replaceAll(RECORDED_FORUM, forum).replace(/(?<=triedAt\\":)\d+/, triedAt));
+  const moved = recorded.replaceAll(RECORDED_FORUM, forum).replaceAll(RECORDED_NUMBER, triedAt);
+  return JSON.parse(moved.replace(/(?<=triedAt\\":)\d+/, triedAt));
 }
 
 export default async (person, { forum }) => {
@@ -32,7 +34,7 @@ export default async (person, { forum }) => {
     for (const text of hasArrived ? TEXTS : TEXTS.slice(0, 1)) {
       await earlier.says(text);
     }
-    await ann.page.goto(`${hubs[0]}/embed`);
+    await ann.page.goto(`${hubs[0]}/hubs.json`);
     await ann.page.evaluate((entries) => Object.assign(localStorage, entries), storage);
 
     await ann.open(1);

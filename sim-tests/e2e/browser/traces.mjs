@@ -2,6 +2,9 @@
 import assert from 'node:assert/strict';
 import { eventually } from './visitor.mjs';
 
+/** This cookie has the session's ids before and after a login. No script can read or remove it, and it stays after those ids have ended. */
+const NEXT_COOKIE = 'ses_next';
+
 /** Runs in a frame. Returns all that it holds as text, by place. */
 async function contentsOfFrame() {
   const settled = (request) => new Promise((resolve, reject) => {
@@ -38,7 +41,8 @@ export async function tracesOf({ page }, markers) {
   const context = page.context();
   const frames = context.pages().flatMap((tab) => tab.frames()).filter((frame) => frame.url().startsWith('http'));
   const contents = await Promise.all(frames.map((frame) => frame.evaluate(contentsOfFrame)));
-  const cookies = (await context.cookies()).map(({ name, value }) => [`cookie ${name}`, decodeURIComponent(value)]);
+  const removable = (await context.cookies()).filter(({ name }) => name !== NEXT_COOKIE);
+  const cookies = removable.map(({ name, value }) => [`cookie ${name}`, decodeURIComponent(value)]);
   const places = [...contents.flatMap(Object.entries), ...cookies];
   return places.flatMap(([place, content]) => markers.filter((marker) => content.includes(marker)).map((marker) => `${place}: ${marker}`));
 }

@@ -1,7 +1,7 @@
 // People take turns at one browser, and do random things, also during outages. After each change of person, nothing of the former one is
 // left. In the end the hub has exactly what the page has shown as done, in order.
 //
-// SEED chooses another walk, and STEPS its length. Each step is printed.
+// WALK_SEED chooses another walk, and WALK_STEPS its length. Each step is printed.
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { clientOf, PASSWORD } from './api.mjs';
@@ -11,8 +11,8 @@ import { Program } from './program.mjs';
 import { hasForgotten } from './traces.mjs';
 import { deletes, edits, eventually, hasSentAll, logsInAfterWriting, logsOut, messagesFor, reacts, whispers } from './visitor.mjs';
 
-const SEED = process.env.SEED ?? '1';
-const STEPS = Number(process.env.STEPS ?? 60);
+const SEED = process.env.WALK_SEED ?? '2';
+const STEPS = Number(process.env.WALK_STEPS ?? 60);
 /** The page has elements only for messages near its view, so the walk uses only the newest ones. */
 const NEWEST = 8;
 
@@ -70,6 +70,10 @@ class Walk {
 
   ownTargets() {
     return this.targets().filter((message) => !message.isBens && ownerOf(message) === this.human);
+  }
+
+  hasWritten() {
+    return this.messages().some(({ human }) => human === this.human);
   }
 
   /** Returns a text that is no part of any other. */
@@ -132,11 +136,12 @@ class Walk {
 
   async logIn(account, isAlong) {
     const guest = this.human;
-    if (this.messages().some((message) => message.human === guest)) {
+    if (this.hasWritten()) {
       await logsInAfterWriting(this.someone, account.address, PASSWORD, isAlong);
     } else {
       await this.someone.logIn(account.address, PASSWORD);
     }
+    console.log(isAlong ? 'the guest comes along' : 'the guest stays behind');
     this.human = account;
     if (isAlong) {
       guest.heir = account;
@@ -229,13 +234,15 @@ const STEPS_BY_NAME = {
   }),
 
   logIn: (walk) => !walk.outage && !walk.human.address && (async () => {
-    const hasWritten = walk.messages().some(({ human }) => human === walk.human);
-    await walk.logIn(pick(walk.accounts), !hasWritten || pick([true, false]));
+    await walk.logIn(pick(walk.accounts), !walk.hasWritten() || pick([true, false]));
     await walk.benWrites(false);
   }),
 
   logOut: (walk) => walk.human.address && (() => walk.logOut()),
 };
+
+/** A walk chooses from these names. Changes of person are what it is about, so they are more likely. */
+const NAMES = [...Object.keys(STEPS_BY_NAME), 'logIn', 'logIn', 'logOut'];
 
 export default async (person, { forum, email }) => {
   const { api, account } = clientOf(hubs[0]);
@@ -250,7 +257,7 @@ export default async (person, { forum, email }) => {
   await walk.benWrites(false);
 
   for (let number = 1; number <= STEPS; number += 1) {
-    const possible = Object.entries(STEPS_BY_NAME).map(([name, stepOf]) => ({ name, take: stepOf(walk) })).filter(({ take }) => take);
+    const possible = NAMES.map((name) => ({ name, take: STEPS_BY_NAME[name](walk) })).filter(({ take }) => take);
     const { name, take } = pick(possible);
     console.log(`seed ${SEED}, step ${number}: ${name}`);
     await take();
@@ -258,7 +265,7 @@ export default async (person, { forum, email }) => {
   await walk.mend();
 
   // Ben is a party to each private message. A post may stand before one of his, because it takes the place of its typing notice.
-  const { user_id: bensUser } = await ben.calls('GET', 'me');
+  const { user_id: bensUser } = await api(ben.headers['loop-session'], 'me');
   const atHub = await messagesFor(ben);
   const expected = walk.messages();
   assert.deepEqual(atHub.filter(({ author }) => author.id !== bensUser).map(({ text }) => text), expected.filter(({ isBens }) => !isBens).map(({ text }) => text));
