@@ -39,6 +39,7 @@ export default async (person) => {
   const fresh = tokenOf(club, 'Ann', 1000);
   await Promise.all([ann.page.waitForResponse((answer) => answer.request().postData()?.includes(fresh) && answer.ok()), getsToken(ann, fresh)]);
   await bob.fills('not as a guest');
+  assert.equal(await field.getAttribute('data-mark'), 'same');
 
   await please('let a day pass');
   await api(owner, 'messages', { forum: `${club.id}/chat`, text: 'for current members' });
@@ -59,7 +60,7 @@ export default async (person) => {
   await getsToken(ann, tokenOf(club, 'Ann', DAY_S));
   await ann.sees('for current members');
   await notice(ann).waitFor({ state: 'detached' });
-  assert.deepEqual([await field.inputValue(), await field.getAttribute('data-mark')], ['my draft', 'same']);
+  assert.equal(await field.inputValue(), 'my draft');
   await field.press('Enter');
   await ann.item('my draft').waitFor();
   const { messages: [newest] } = await api(owner, `messages?forum=${club.id}/chat`);

@@ -87,15 +87,6 @@ async function confirm(action, id) {
 }
 
 /**
- * @param {Pending} action
- * @param {string} refusal
- */
-function refuse(action, refusal) {
-  update(action, { refusal });
-  outbox.refused.emit(action);
-}
-
-/**
  * Holds up the outbox, until the next attempt.
  * @param {Pending} action
  */
@@ -133,7 +124,7 @@ async function resolveDoubt(post) {
   if (arrival === 'unanswered') {
     postpone(post);
   } else if (arrival === 'unclear') {
-    refuse(post, text('perhaps-sent'));
+    update(post, { refusal: text('perhaps-sent') });
   } else if (arrival === 'missing') {
     update(post, { triedAt: 0, sid: '' });
   } else {
@@ -151,7 +142,7 @@ async function resolveAuthor(action) {
   } else if (action.user === account.user || account.standing?.email || (signedInSite() && account.user)) {
     update(action, { user: account.user });
   } else {
-    refuse(action, text(signedInSite() ? 'sign-on-ended' : 'logged-out'));
+    update(action, { refusal: text(signedInSite() ? 'sign-on-ended' : 'logged-out') });
   }
 }
 
@@ -185,7 +176,7 @@ async function send(action) {
   if (mayRetry) {
     postpone(action, answer.waitSeconds);
   } else {
-    refuse(action, explain(action, answer));
+    update(action, { refusal: explain(action, answer) });
   }
 }
 
@@ -251,8 +242,6 @@ export const outbox = {
   changed: new Signal(),
   /** @type {Signal<Pending>} */
   confirmed: new Signal(),
-  /** @type {Signal<Pending>} */
-  refused: new Signal(),
 
   unsent: () => actions.filter((action) => !action.isDone),
 

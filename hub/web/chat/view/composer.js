@@ -317,7 +317,14 @@ attachments.refused.on((sentence) => {
 });
 
 // A refused change stands at the end of the list, which may be out of view.
-outbox.refused.on(({ change, refusal }) => change && say(notice, refusal, true));
+let refusedChange = '';
+outbox.changed.on(() => {
+  const refusal = outbox.unsent().findLast((action) => action.change && action.refusal)?.refusal ?? '';
+  if (refusal !== refusedChange) {
+    refusedChange = refusal;
+    say(notice, refusal, true);
+  }
+});
 
 byId('to-owners').addEventListener('click', () => composer.whisper(owners));
 byId('whisper-cancel').addEventListener('click', () => composer.whisper(null));

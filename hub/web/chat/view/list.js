@@ -279,8 +279,9 @@ feed.changed.on(() => list.draw());
 
 let identity = '';
 account.changed.on(() => {
-  if (identity !== `${account.user} ${account.name}`) {
-    identity = `${account.user} ${account.name}`;
+  const now = `${account.user} ${account.standing?.guests ?? ''} ${account.name}`;
+  if (identity !== now) {
+    identity = now;
     originals.clear();
     rows.forEach(personalise);
     list.draw();

@@ -14,15 +14,19 @@ import { avatar } from './parts.js';
 const box = byId('waiting');
 let drawn = '';
 
+/** Returns whether an action has failed, and all behind it wait too. */
+const isHeldUp = () => outbox.unsent().some(({ hasFailed, refusal }) => hasFailed && !refusal);
+
 /** @param {Pending} message */
 function renderState(message) {
-  const step = message.isForApproval ? 'for-approval' : message.hasFailed ? 'waiting' : 'sending';
+  const isWaiting = !message.isDone && isHeldUp();
+  const step = message.isForApproval ? 'for-approval' : isWaiting ? 'waiting' : 'sending';
   const progress = message.heldFor ? text('too-fast', message.heldFor) : text(step);
   const line = h('div', { className: 'meta' }, h('span', { className: message.refusal ? 'refusal' : '' }, message.refusal || progress));
   if (message.refusal) {
     line.append(button('send-again', () => outbox.resend(message), text('send-again')));
   }
-  if (message.refusal || message.hasFailed) {
+  if (message.refusal || isWaiting) {
     line.append(button('delete', () => outbox.discard(message), text(message.change ? 'cancel' : 'delete')));
   }
   return line;
@@ -31,20 +35,21 @@ function renderState(message) {
 /**
  * @param {Pending} message
  * @param {number} index
+ * @param {Pending[]} all
  */
-function render(message, index) {
+function render(message, index, all) {
   const last = timeline.messages.at(-1);
   const { change } = message;
-  const goesOn = !message.isPrivate && !change && (index > 0 || (last && !last.isPrivate && account.wrote(last)));
+  const isPublicPost = (/** @type {Pending} */ one) => !one.isPrivate && !one.change;
+  const goesOn = isPublicPost(message) && (index ? isPublicPost(all[index - 1]) : last && !last.isPrivate && account.wrote(last));
   const by = h('div', { className: 'by' }, h('b', {}, change ? titleOf(change, text) : nameOf(account.self())), ...(message.isPrivate ? [privateLabel(message.recipient)] : []));
   const className = `message mine${message.isPrivate ? ' whisper' : ''}${goesOn ? ' goes-on' : ''}`;
   return h('li', { className }, avatar(account.self()), by, renderWords({ text: message.words, mentions: [] }), renderState(message));
 }
 
 export function drawPending() {
-  const isHeldUp = outbox.unsent().some(({ hasFailed, refusal }) => hasFailed && !refusal);
-  const messages = outbox.unseen().filter(({ change, refusal, isDone }) => !change || refusal || (isHeldUp && !isDone));
-  const look = JSON.stringify(messages.map(({ number, hasFailed, heldFor, refusal, isForApproval }) => [number, hasFailed, heldFor, refusal, isForApproval]));
+  const messages = outbox.unseen().filter(({ change, refusal, isDone }) => !change || refusal || (isHeldUp() && !isDone));
+  const look = JSON.stringify([isHeldUp(), messages.map(({ number, heldFor, refusal, isForApproval }) => [number, heldFor, refusal, isForApproval])]);
   if (look !== drawn) {
     drawn = look;
     box.replaceChildren(...messages.map(render));
