@@ -371,6 +371,8 @@ if (!lifetime.isFirst) {
 if (person.handover.isLoggedOut) {
   // The hub may be away, and then the page shows no more than this.
   show({ login: true });
+  const logo = body.querySelector('.brand img');
+  logo?.addEventListener('error', () => logo.remove());
   inputById('said').textContent = person.handover.said ?? '';
   attempt(() => start().catch((error) => {
     if (isRefusal(error)) {

@@ -143,6 +143,12 @@ async fn two_staff_work_through_the_inboxes_of_a_desk_and_a_public_chat() -> Res
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_inbox_drops_nothing_in_an_outage_and_forgets_who_has_left() -> Result<()> {
+    let hub = Installation::standalone().await?;
+    browser::tell_standalone("inbox_shared", &hub.url, &[]).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_service_worker_shows_a_push_and_the_pages_tell_of_what_has_failed() -> Result<()> {
     let sink = Sink::start().await?;
     let hub = sink.hub().await?;
