@@ -43,7 +43,7 @@ macro_rules! ask {
 }
 
 /// The newest feature level whose entries of sites this client can read.
-const SITES_LEVEL: u32 = 29;
+const SITES_LEVEL: u32 = loop_proto::extension::SAFE_DEFAULTS_LEVEL;
 
 impl Admin {
     /// The group as the first hub that answers sees it.

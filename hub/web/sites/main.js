@@ -216,7 +216,7 @@ async function enter(wantedPanel = '') {
  */
 async function logIn(credentials, source) {
   const { email, password } = credentials;
-  const answer = await sendPassword({ 'email-opt': email, 'pd': password, 'leave_guest': '1' });
+  const answer = await sendPassword({ 'email-opt': email, 'pd': password, 'leave_guest': 'unasked' });
   if (!/LOGGED_IN|NEW_USER,/.test(answer)) {
     throw new Error(text('short-password', 8));
   }

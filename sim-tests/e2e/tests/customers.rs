@@ -213,8 +213,12 @@ async fn an_heir_keeps_both_conversations_through_a_restore_and_loses_both_to_a_
 async fn a_login_outside_the_desks_chat_takes_no_conversation_along() -> Result<()> {
     let shop = Shop::open().await?;
     let email = Person::with_account(&shop.hub.url, "Ben", 2).await?.email();
-    let pages =
-        [(("passcode", "garden"), false), (("leave_guest", "1"), false), (("passcode", &*shop.forum), true)];
+    let pages = [
+        (("passcode", "garden"), false),
+        (("leave_guest", "1"), false),
+        (("leave_guest", "unasked"), false),
+        (("passcode", &*shop.forum), true),
+    ];
     for (address, (page, is_taken)) in (3..).zip(pages) {
         let browser = shop.guest("Ann", address)?;
         let asked = shop.ask(&browser, "Is it in stock?").await?;

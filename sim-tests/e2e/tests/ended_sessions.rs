@@ -122,12 +122,13 @@ async fn a_stream_ends_when_its_session_loses_its_user() -> Result<()> {
     let site = owner.create_site(json!({})).await?;
     let guest = Person::new(&hub.url, "Gus", 2)?;
     let ben = Person::with_account(&hub.url, "Ben", 3).await?;
+    ben.write("lobby", "Welcome").await?;
     let of_guest = guest.follow("forum=lobby").await?;
     let mut of_ben = ben.follow("forum=lobby").await?;
     let of_owner = [owner.follow("forum=quiet").await?, owner.follow(&format!("site={site}")).await?];
 
     guest.write("lobby", "Hello").await?;
-    of_ben.next(&["message"]).await?;
+    of_ben.next(&["added"]).await?;
     guest.call("POST logout", "").await?;
     let mut after_logout = guest.follow("forum=lobby").await?;
     let email = owner.email();
@@ -140,7 +141,7 @@ async fn a_stream_ends_when_its_session_loses_its_user() -> Result<()> {
 
     ben.write("lobby", "Still here").await?;
     for stream in [&mut of_ben, &mut after_logout] {
-        assert_eq!(stream.next(&["message"]).await?["message"]["text"], "Still here");
+        assert_eq!(stream.next(&["added"]).await?["message"]["text"], "Still here");
     }
     Ok(())
 }

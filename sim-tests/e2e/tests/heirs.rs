@@ -111,9 +111,14 @@ async fn a_login_sheds_neither_a_ban_nor_a_block() -> Result<()> {
     let private = json!({"forum": forum, "text": "Psst", "to": ben.user().await?});
     assert_eq!(refusal(&account, private).await?, "BLOCKED");
 
-    // A moderator who knows only the guest reaches the whole person.
+    // Moderators do not learn who a guest is, but a deletion of the account's messages covers its guests.
+    let muted = json!({"ban": {"user_id": guest["user_id"], "mute": true}});
+    assert_eq!(owner.act(&site, &forum, muted).await?["bans"][0]["user_id"], guest["user_id"]);
+    assert_eq!(refusal(&account, public.clone()).await?, "MUTED");
+    owner.act(&site, "", json!({"unban": guest})).await?;
     account.write(&forum, "Ruder").await?;
-    await_deletion(&hub, &owner.act(&site, "", json!({"delete_messages": guest})).await?).await?;
+    let delete = json!({"delete_messages": {"user_id": account.user().await?}});
+    await_deletion(&hub, &owner.act(&site, "", delete).await?).await?;
     assert_eq!(texts(&ben, &forum).await?, ["Hello"]);
 
     let mut troll = Person::new(&hub.url, "Troll", 5)?;

@@ -7,6 +7,9 @@ use loop_hub_gateway::ClientCall;
 use loop_proto::{ids::ForumId, sites::Scope};
 use tokio::time::Instant;
 
+/// The value of `leave_guest` from a page that is no chat, and does not ask who the guest was.
+const UNASKED: &[u8] = b"unasked";
+
 /// One call of a browser or program that says who it is, or what is to become of its forum.
 pub(super) struct Visit {
     /// The session's key.
@@ -36,13 +39,14 @@ pub(super) enum GuestFate {
     TakeAlong,
     /// The client has said that the guest is somebody else. Not even a new account gets anything of them.
     Leave,
-    /// The session is weak, so several people may be its guest. An existing account inherits nothing.
+    /// The session is weak, or its page has not asked who the guest was. An existing account inherits nothing outside desks.
     Unproven,
 }
 
 impl GuestFate {
     fn of(call: &ClientCall) -> Self {
         match call.params.non_empty("leave_guest") {
+            Some(UNASKED) => Self::Unproven,
             Some(value) if value != b"0" && value != b"false" => Self::Leave,
             _ if call.has_weak_session() => Self::Unproven,
             _ => Self::TakeAlong,
@@ -59,7 +63,10 @@ pub(super) enum Desks {
 
 impl Desks {
     fn of(call: &ClientCall) -> Self {
-        call.forum_name().map_or(Self::All, |name| Self::Only(Scope::of_prefix(name)))
+        match call.forum_name() {
+            None if call.params.get("leave_guest") != Some(UNASKED) => Self::All,
+            name => Self::Only(name.and_then(Scope::of_prefix)),
+        }
     }
 
     pub fn include(self, desk: Scope) -> bool {

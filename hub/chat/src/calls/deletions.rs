@@ -59,7 +59,7 @@ impl Calls {
         deadline: Instant,
     ) -> Result<bool, CallError> {
         let heir = self.log.read(|state| {
-            let user = state.user_of(&write.client.session_id)?;
+            let user = state.user_of(&write.client.session_id).filter(|_| !write.client.is_foreign)?;
             (!state.guests_in(Some(write.forum.key), user).ids().is_empty()).then_some(user)
         });
         let Some((heir, forum)) = heir.zip(self.target_of(write)) else { return Ok(false) };

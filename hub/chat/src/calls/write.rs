@@ -300,8 +300,8 @@ impl Calls {
     ) -> Encoded {
         let (mut request, params) = write.encode();
         request.text_rules = text_rules;
-        request.moderates =
-            write.is_by_heir && !write.client.is_foreign || self.acts_as_moderator(forum, write);
+        // A peer deletes another author's message only for a moderator, so an heir gets that right for this one message.
+        request.moderates = write.is_by_heir || self.acts_as_moderator(forum, write);
         Encoded {
             id: write.request_id,
             forum,

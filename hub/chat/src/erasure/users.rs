@@ -20,7 +20,7 @@ use loop_proto::{
 };
 use loop_raft_store::machine::{
     HubState, PersonalData,
-    command::ERASED_IMAGES_MAX,
+    command::{ERASED_IMAGES_MAX, SITE_BATCH_MAX},
     deletions::{erased_row, sender},
     sites::{Entry, Kind, Value},
 };
@@ -106,6 +106,7 @@ pub(crate) async fn run(
         for record in calls.log.read(HubState::inventory) {
             erase(calls, job.user_id, removal, record).await?;
         }
+        erase_guests(calls, *job).await?;
         done.insert(HUBS);
     }
     // A task that stays open has the user's name, and may yet add a row. The index of authors does not know it.
@@ -129,37 +130,39 @@ pub(crate) async fn run(
     // Only now are all the messages deleted that held replies may answer.
     catch_up(calls).await?;
     sweep::entries(&calls.log, Removal::Quotes(None)).await?;
-    end_inheritances(calls, *job).await?;
-    let remove = vec![entry.to_wire()];
-    let finish = v1::ChangeSites { scope: Scope::GROUP.to_bytes(), remove, ..Default::default() };
-    propose(calls, Body::ChangeSites(finish)).await?;
+    let mut last_entries = calls.log.read(|state| inheritances(state, job.user_id));
+    last_entries.push(entry.to_wire());
+    for batch in last_entries.chunks(SITE_BATCH_MAX) {
+        let remove = batch.to_vec();
+        let finish = v1::ChangeSites { scope: Scope::GROUP.to_bytes(), remove, ..Default::default() };
+        propose(calls, Body::ChangeSites(finish)).await?;
+    }
     Ok(catch_up(calls).await?)
 }
 
-/// Removes what connects a user with their guests, or with their heir. The earlier steps of an erasure need that connection.
+/// Begins an erasure of their own for each of a user's guests who was nobody else.
 ///
-/// A guest who was nobody else gets an erasure of their own. Its tombstone keeps a backup from bringing back their name and address.
-async fn end_inheritances(calls: &Calls, job: v1::UserErasure) -> Result<(), ProposeError> {
-    let user = job.user_id;
-    let selves = calls.log.read(|state| Vec::from_iter(state.sites().with_guests(user)));
-    for guest in selves {
-        let change = calls.log.read(|state| {
-            let heir = state.sites().heir_of(guest)?;
-            let inheritance = Entry::of(Scope::GROUP, Value::Inheritance(v1::Inheritance { guest, heir }));
-            let erasure = Entry::of(Scope::GROUP, Value::Erasure(v1::UserErasure { user_id: guest, ..job }));
-            let store = (heir == user && is_absorbed(state, guest, user)).then(|| erasure.to_wire());
-            Some(v1::ChangeSites {
-                scope: Scope::GROUP.to_bytes(),
-                store: Vec::from_iter(store),
-                remove: vec![inheritance.to_wire()],
-                expected_version: 0,
-            })
-        });
-        if let Some(change) = change {
-            propose(calls, Body::ChangeSites(change)).await?;
+/// Its tombstone keeps a backup from bringing back the guest's data, also if that backup is made while this erasure waits for a peer.
+async fn erase_guests(calls: &Calls, job: v1::UserErasure) -> Result<(), ProposeError> {
+    let heir = job.user_id;
+    for &user_id in calls.log.read(|state| state.sites().guests_of(heir)).ids() {
+        if calls.log.read(|state| is_absorbed(state, user_id, heir)) {
+            let erasure = Entry::of(Scope::GROUP, Value::Erasure(v1::UserErasure { user_id, ..job }));
+            let store = vec![erasure.to_wire()];
+            let begin = v1::ChangeSites { scope: Scope::GROUP.to_bytes(), store, ..Default::default() };
+            propose(calls, Body::ChangeSites(begin)).await?;
         }
     }
     Ok(())
+}
+
+/// Returns the entries that connect a user with their guests, or with their heir. An erasure needs them until its last step.
+fn inheritances(state: &HubState, user: u32) -> Vec<v1::SiteEntry> {
+    let entry = |guest| {
+        let heir = state.sites().heir_of(guest)?;
+        Some(Entry::of(Scope::GROUP, Value::Inheritance(v1::Inheritance { guest, heir })).to_wire())
+    };
+    state.sites().with_guests(user).filter_map(entry).collect()
 }
 
 async fn propose(calls: &Calls, command: Body) -> Result<(), ProposeError> {

@@ -52,28 +52,23 @@ impl Person {
 
     /// Refuses the staff, so that no moderator can lock out or silence another one.
     fn find(cx: &Context<'_>, state: &HubState, scope: Scope, user: u32) -> Result<Self, SiteError> {
-        // A guest's messages keep their author, who has become somebody else since.
+        // A guest's messages keep their author, who has become somebody else since. Only a desk's team learns who that is.
         let forum = cx.forum().ok().filter(|forum| state.sites().of_forum(*forum) == Some(scope));
-        let author = user;
-        let user = match forum {
-            Some(forum) => state.person_in(forum, author),
-            None if state.sites().is_desk(scope) => author,
-            None => state.sites().person(author),
-        };
-        let user = state.sites().successor(scope, user);
+        let conversation =
+            forum.and_then(|forum| state.desk_conversation(forum)).filter(|entry| entry.visitor == user);
+        let user = state.sites().successor(scope, conversation.map_or(user, v1::SiteForum::holder));
         if state.user_role(scope, user) > SiteRole::Visitor {
             return Err(SiteError::Forbidden("this is an owner or a moderator"));
         }
         if u64::from(user) >= state.ids().user {
             return Err(SiteError::NotFound("there is no such user"));
         }
-        let known = |user: u32| {
-            let member = state.sites().get(&Key::new(scope, Kind::Member, user.into()));
-            let entries = member.into_iter().chain(state.sites().of_kind(scope, Kind::Held));
-            entries.filter_map(|entry| Self::of(entry)).find(|person| person.user == user)
-        };
-        // An heir may have written here only as a guest.
-        Ok(Self { user, ..known(user).or_else(|| known(author)).unwrap_or_default() })
+        let member = state.sites().get(&Key::new(scope, Kind::Member, user.into()));
+        let mut known = member
+            .into_iter()
+            .chain(state.sites().of_kind(scope, Kind::Held))
+            .filter_map(|entry| Self::of(entry));
+        Ok(known.find(|person| person.user == user).unwrap_or(Self { user, ..Self::default() }))
     }
 
     /// All who have written last from the same address. Somebody with held messages comes more than once.
@@ -102,8 +97,7 @@ impl Person {
     /// A guest that they were is none of these: a deletion covers that guest only in the conversation that was handed over.
     fn aliases(&self, state: &HubState, scope: Scope) -> BTreeSet<u32> {
         let is_former_self = |user: u32| {
-            state.sites().heir_of(user) == Some(self.user)
-                || state.sites().inherited(self.user).any(|(site, _, guest)| site == scope && guest == user)
+            state.sites().inherited(self.user).any(|(site, _, guest)| site == scope && guest == user)
         };
         let aliases = self.neighbours(state, scope).filter(|other| self.is_also(state, other));
         aliases.map(|other| other.user).filter(|user| *user != self.user && !is_former_self(*user)).collect()
@@ -224,10 +218,7 @@ pub(super) async fn unban(cx: &Context<'_>, user: u32) -> Reply {
     let scope = cx.require(SiteRole::Moderator)?;
     let entry = cx.read(|state| {
         let ban_of = |user: u32| state.sites().get(&Key::new(scope, Kind::Ban, user.into())).cloned();
-        let sites = state.sites();
-        let mut selves =
-            [user, sites.successor(scope, user)].into_iter().chain(sites.with_guests(sites.person(user)));
-        selves.find_map(ban_of)
+        ban_of(user).or_else(|| ban_of(state.sites().successor(scope, user)))
     });
     let (entry, ban) = entry
         .and_then(|entry| Some((entry.to_wire(), ban_info(&entry)?)))
