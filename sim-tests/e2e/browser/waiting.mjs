@@ -18,6 +18,10 @@ async function changesSurviveReload({ ann, line, owner }) {
   await deletes(ann, 'a mistake');
   await edits(ann, 'a tpyo', 'a typo');
   await reacts(ann, 'welcome');
+  await ann.say('second thoughts');
+  const post = waitingAt(ann).filter({ hasText: 'second thoughts' }).filter({ hasText: 'Waiting to be sent' });
+  assert.doesNotMatch(await post.getAttribute('class'), /goes-on/, 'a post is no part of the change above it');
+  await post.getByRole('button', { name: 'Delete' }).click();
   await ann.fills('a draft');
   await showsWaiting(ann, ['a mistake', 'a typo', 'welcome']);
   await isAccessible(ann, 'changes that wait');

@@ -9,7 +9,7 @@ import { isAction, Line, reconnect } from './line.mjs';
 import { hubs } from './people.mjs';
 import { Program } from './program.mjs';
 import { hasForgotten } from './traces.mjs';
-import { deletes, edits, eventually, hasSentAll, logsInAfterWriting, logsOut, messagesFor, reacts, whispers } from './visitor.mjs';
+import { deletes, edits, eventually, hasSentAll, logsInAfterWriting, logsOut, messagesFor, reacts, waitingAt, whispers } from './visitor.mjs';
 
 const SEED = process.env.WALK_SEED ?? '2';
 const STEPS = Number(process.env.WALK_STEPS ?? 60);
@@ -93,6 +93,8 @@ class Walk {
       await this.settle();
     } else if (this.outage === 'unanswered') {
       await eventually(() => assert.ok(this.line.lostAnswers));
+    } else {
+      await eventually(async () => assert.equal(await waitingAt(this.someone).count(), this.actions.length - this.done, 'each action is shown to wait'));
     }
   }
 
