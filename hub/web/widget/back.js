@@ -5,21 +5,24 @@
 
 import { coversPage } from './view.js';
 
+/** @typedef {{ api: { isOpen: boolean }, dismiss: () => void }} Chat */
+
 /** This is the entry's place. It is empty if there is no entry. */
 let entry = '';
 /** The widget itself is going back. */
 let isReturning = false;
-let closeChat = () => false;
+/** @type {Chat | undefined} This chat was opened last. */
+let latest;
 
 /** The place changes when the website adds an entry of its own, or changes its address. */
 const place = () => history.length + location.href;
 
 /**
  * Adds the entry for a chat that has opened.
- * @param {() => boolean} close It closes the chat, and returns whether that was open.
+ * @param {Chat} chat
  */
-export function catchBack(close) {
-  closeChat = close;
+export function catchBack(chat) {
+  latest = chat;
   if (coversPage() && window === top && entry !== place()) {
     // Routers and statistics replace `history.pushState`, and would take this for a new page.
     History.prototype.pushState.call(history, history.state, '');
@@ -31,7 +34,7 @@ export function catchBack(close) {
  * Leaves the entry when the visitor closes the chat.
  *
  * A script that closes the chat may go to another page next, and going back would cancel that. So the entry stays in that case, and the
- * next Back skips it.
+ * next Back skips it. If the page has reloaded or gone on by then, the entry costs one press of Back.
  */
 export function releaseBack() {
   if (entry === place() && !isReturning) {
@@ -43,13 +46,21 @@ export function releaseBack() {
 addEventListener('popstate', (event) => {
   const left = entry;
   entry = '';
-  const hasClosed = isReturning || (left && closeChat());
-  isReturning = false;
-  if (left === place()) {
+  const isOwn = left === place();
+  if (isOwn) {
     // A router that hears of this would draw its page again. In Chromium, one that has listened before the widget still does.
     event.stopImmediatePropagation();
-    if (!hasClosed) {
-      history.back();
+  }
+
+  if (isReturning) {
+    isReturning = false;
+    // The visitor may have opened the chat again meanwhile.
+    if (latest?.api.isOpen) {
+      catchBack(latest);
     }
+  } else if (left && latest?.api.isOpen) {
+    latest.dismiss();
+  } else if (isOwn) {
+    history.back();
   }
 }, true);

@@ -34,6 +34,7 @@ export function createChat(options, forum, target, hubs, changed, isOpen, subjec
   /** The chat shows by itself. Nothing is stored then, until the visitor does more than read. */
   let isUnasked = true;
   const alive = new AbortController();
+  /** The visitor's session is at this hub. The storage has it under the empty name. */
   let home = '';
   /** What a link has said, for the frame that it opens. */
   let link = new URLSearchParams();
@@ -207,7 +208,14 @@ export function createChat(options, forum, target, hubs, changed, isOpen, subjec
     }
     if (isLazy) {
       // A lazy frame loads when it comes into view, and some browsers report no failure of that.
-      new IntersectionObserver(([{ isIntersecting }]) => isIntersecting && isSilent() && loadLater()).observe(next);
+      new IntersectionObserver(([{ isIntersecting }], observer) => {
+        if (isIntersecting) {
+          observer.disconnect();
+        }
+        if (isIntersecting && isSilent()) {
+          loadLater();
+        }
+      }).observe(next);
     } else {
       loadLater();
     }
@@ -274,15 +282,13 @@ export function createChat(options, forum, target, hubs, changed, isOpen, subjec
     }
   }
 
-  /** Closes a pop-up at the visitor's wish. Returns whether it was open. */
+  /** Closes a pop-up at the visitor's wish. */
   function dismiss() {
-    const wasOpen = !target && api.isOpen;
-    if (wasOpen) {
+    if (!target) {
       api.close();
       opener.focus();
       releaseBack();
     }
-    return wasOpen;
   }
 
   /** @param {MessageEvent} event */
@@ -291,6 +297,7 @@ export function createChat(options, forum, target, hubs, changed, isOpen, subjec
     frameOrigin = origin;
     // By now the visitor may be in the chat's field, or in one of the page.
     const takesFocus = [panel, view.retry].some((element) => element === shadow.activeElement);
+    // The panel's class is `loading` or `unreachable` until the frame has spoken.
     if (panel.className) {
       panel.className = '';
       if (takesFocus) {
@@ -352,7 +359,7 @@ export function createChat(options, forum, target, hubs, changed, isOpen, subjec
         }
         stored('', home);
         if (!target) {
-          catchBack(dismiss);
+          catchBack({ api, dismiss });
         }
       }
     },
@@ -388,11 +395,19 @@ export function createChat(options, forum, target, hubs, changed, isOpen, subjec
   host.dataset.forum = forum;
   // Another chat opens in this corner.
   host.addEventListener(MARK, () => target || api.close());
-  // The panel has the focus while the chat loads. A space would scroll the page.
-  panel.onkeydown = ({ key }) => (key === 'Escape' ? void dismiss() : key !== ' ' || shadow.activeElement !== panel);
-  opener.onclick = () => dismiss() || api.open();
+  panel.onkeydown = (event) => {
+    if (event.key === 'Escape') {
+      dismiss();
+    } else if (event.key === ' ' && event.target === panel) {
+      // The panel has the focus while the chat loads. A space would scroll the page.
+      event.preventDefault();
+    }
+  };
+  opener.onclick = () => (api.isOpen ? dismiss() : api.open());
   listenTo(() => frame, hear, alive.signal);
   departures.add(hearDeparture);
+  // A closed chat begins to count when another tab stores the first marker of its forum, as it does for the next person.
+  addEventListener('storage', ({ key, oldValue }) => !frame && !oldValue && key?.endsWith(`/${forum}`) && rest(), { signal: alive.signal });
   show(NOTHING_UNREAD);
   // On a phone, an open chat would cover the page that the visitor has asked for.
   isUnasked = !person.wasOpen() || coversPage();
@@ -403,7 +418,7 @@ export function createChat(options, forum, target, hubs, changed, isOpen, subjec
     rest();
   }
   if (isOpen && !target) {
-    catchBack(dismiss);
+    catchBack({ api, dismiss });
   }
 
   /** @param {URLSearchParams} to A link's parameters. A desk's have only the site's id as the forum. */

@@ -144,7 +144,7 @@ export function forget(subject, hubs) {
   const beginnings = subject ? [`@${subject}/`] : ['/', '~'];
   ifAllowed(() => {
     for (const key of Object.keys(localStorage)) {
-      if (beginnings.some((beginning) => key.startsWith(PREFIX + beginning)) && isSameServer(hubs, JSON.parse(localStorage[key]).hubs)) {
+      if (beginnings.some((beginning) => key.startsWith(PREFIX + beginning)) && isSameServer(hubs, stored(key.slice(PREFIX.length))?.hubs)) {
         localStorage.removeItem(key);
       }
     }

@@ -54,13 +54,15 @@ async function logout(ann, forum, address) {
   const stored = await ann.page.evaluate(() => ({ ...localStorage }));
   assert.deepEqual(Object.keys(stored).filter((key) => key.includes(second) || stored[key].includes(reader)), []);
   assert.equal(stored['loop-widget/elsewhere'], ofAnotherServer);
-  await tab.page.close();
 
-  // The next person has a badge of their own.
+  // The next person has a badge of their own, also in the other tab.
   await ann.place.locator('#settings-close').click();
   await ann.say('the next person');
   await ann.sees('the next person');
   assert.notEqual(await readerIn(forum), reader);
+  await ann.closesChat();
+  await (await Program.arrive(hubs[0], forum)).says('for the next person');
+  await tab.page.waitForFunction(() => document.title === '(1) Shop');
 }
 
 async function serverIsAway(ben, forum) {
@@ -127,6 +129,16 @@ async function back(cleo, forum) {
   await page.evaluate(() => { window.pops = 0; });
   await cleo.closesChat();
   await isAtPagesOwnEntry();
+  await leavesWithOneBack();
+
+  // She opens the chat again before the widget's own way back has ended.
+  await arrives(PHONE);
+  await page.locator('.opener').evaluate((opener) => [1, 2].forEach(() => opener.click()));
+  await isAtPagesOwnEntry();
+  await cleo.settled();
+  await page.evaluate(() => history.back());
+  await page.locator('iframe').waitFor({ state: 'detached' });
+  await page.waitForFunction(() => window.pops === 2);
   await leavesWithOneBack();
 
   await arrives(PHONE);
