@@ -117,8 +117,7 @@ async fn a_conversation_follows_its_person_and_no_stranger() -> Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_page_forgets_a_person_who_has_left_and_drops_nothing_that_they_did() -> Result<()> {
     let mut hub = Installation::hub()?;
-    // These people write faster than any human.
-    hub.start("--standalone --session-messages-per-min 0")?;
+    hub.start("--standalone")?;
     hub.ready().await;
     let hubs = vec![hub.url.clone(); 3];
     browser::tell(&["walk,leaving,waiting,guest_login,old_storage"], &hubs, "", "standalone").await
