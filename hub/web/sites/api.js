@@ -21,7 +21,7 @@
 
 import { isRetryable } from '../chat/core/retry.js';
 import { Signal } from '../chat/core/signal.js';
-import { newSession, setCookie } from '../chat/state/departure.js';
+import { knownSession, newSession, setCookie } from '../chat/state/departure.js';
 import { lifetime, withinRun } from '../chat/state/lifetime.js';
 import { store } from '../chat/state/store.js';
 import { text } from './texts.js';
@@ -67,9 +67,7 @@ function keep(id) {
   return id;
 }
 
-const sessionOfCookie = () => /(?:^|; )ses=([\w,-]+)/.exec(document.cookie)?.[1];
-// A later run begins because a page has just stored the session, whose cookie may not have reached this tab yet.
-let session = keep((lifetime.isFirst && sessionOfCookie()) || store.get('session') || newSession());
+let session = keep(knownSession() || newSession());
 /** @type {Record<string, string>} */
 let userHeader = {};
 /** The hub's clock is ahead of this browser's by so much. */

@@ -18,7 +18,7 @@ export const markEdited = (form, isEdited) => form.toggleAttribute('data-edited'
 export const hasUnsaved = () => shownForms().length > 0;
 
 /** A request that is still on its way may fail, and then only its form has what was typed. */
-export const isSaving = () => Boolean(body.querySelector('#panel form[name][aria-busy=true]'));
+const isSaving = () => Boolean(body.querySelector('#panel form[name][aria-busy=true]'));
 
 /** Asks if anything is not saved. Returns whether the page may go on, and then forgets it. */
 export function mayDiscard() {

@@ -75,13 +75,16 @@ function take(now) {
     feed.reload();
   }
   const user = Number(now.user);
+  // A session can be another user's in another site, so two pages would correct each other for ever.
+  if (!account.standing || user !== account.user || store.get('user')?.[0] !== session()) {
+    store.set('user', user || store.get('user') ? [session(), user || null] : null);
+  }
   account.standing = now;
   account.user = user;
   insistOnUser(user);
   if (now.email && !page.subject) {
     store.set('account', user);
   }
-  store.set('user', user || store.get('user') ? [session(), user || null] : null);
   // With an account one has the same name everywhere. Others keep theirs where this browser has forgotten it.
   const isTaken = now.name && (now.email || signedInSite() || !account.name);
   account.setName(isTaken ? (isMadeUp(now.name) ? '' : now.name) : account.name);
@@ -164,8 +167,14 @@ export const account = {
     written.add(id);
   },
 
+  /**
+   * Returns whether a user is the visitor, or a guest whom they have taken along.
+   * @param {number} user
+   */
+  owns: (user) => user > 0 && [account.user, ...account.standing?.guests ?? []].includes(user),
+
   /** @param {Message} message */
-  mayChange: (message) => written.has(message.id) || (account.user > 0 && [account.user, ...account.standing?.guests ?? []].includes(message.author.user)),
+  mayChange: (message) => written.has(message.id) || account.owns(message.author.user),
 
   /**
    * Also as the guest that they were before they logged in.

@@ -2,7 +2,7 @@
 
 import { Signal } from '../core/signal.js';
 import { shortened } from '../core/text.js';
-import { newSession, setCookie } from './departure.js';
+import { knownSession, newSession, setCookie } from './departure.js';
 import { lifetime, withinRun } from './lifetime.js';
 import { field, page, text } from './page.js';
 import { keepStored, store } from './store.js';
@@ -27,8 +27,6 @@ const API = 'api/v1/';
 const SESSION = /^[A-Za-z0-9,-]{1,32}$/;
 
 let sessionName = 'session';
-/** In other sites' pages many browsers keep no cookies, so the stored session is the same person there. */
-const knownSession = () => /(?:^|; )ses=([^;]+)/.exec(document.cookie)?.[1] || store.get('session');
 /** Somebody who only reads in the widget gets no cookie, and no session that outlasts the page. */
 let isVisitorKept = Boolean(knownSession()) || !page.options.has('widget');
 /** @type {Answer | null} The answer to all that would change something, once the page's token was refused. */

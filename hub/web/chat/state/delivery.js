@@ -92,5 +92,8 @@ export async function lookUp(post) {
     return answer.value || isRetryable(answer.status) || answer.status === 401 ? answer : { value: { incomplete: true } };
   };
   const arrival = await findArrival(post, { list, isOwn: account.wrote, now: Date.now() });
-  return arrival === 'missing' && site.status.held > (post.heldBefore ?? 0) ? 0 : arrival;
+  if (arrival !== 'missing' || site.status.held <= (post.heldBefore ?? 0)) {
+    return arrival;
+  }
+  return post.heldBefore === undefined ? 'unclear' : 0;
 }

@@ -31,6 +31,16 @@ export function setCookie(name, value) {
   }
 }
 
+/**
+ * Returns the browser's ordinary session, if it has one. In other sites' pages, many browsers keep no cookies.
+ * @returns {string | null}
+ */
+export function knownSession() {
+  const ofCookie = /(?:^|; )ses=([^;]+)/.exec(document.cookie)?.[1];
+  // Just after a logout on another page, its new cookie may not have reached this one.
+  return (lifetime.isFirst && ofCookie) || store.get('session') || ofCookie;
+}
+
 export const newSession = () => uniqueNumber() + uniqueNumber();
 
 /**
@@ -91,10 +101,11 @@ export async function sendLogouts() {
 }
 
 /** Returns whether a page of this browser awaits an answer that may replace the session. The old one looks ended until then. */
-export const isSessionChanging = () => Math.abs(Date.now() - windowStore.get('changing')) < CHANGE_MS;
+export const isSessionChanging = () => windowStore.names(/^changing\//).some((name) => Math.abs(Date.now() - windowStore.get(name)) < CHANGE_MS);
 
+const OWN_MARK = `changing/${uniqueNumber()}`;
 let changes = 0;
-const endChanges = () => windowStore.set('changing', null);
+const endChanges = () => windowStore.set(OWN_MARK, null);
 const abandonChanges = () => changes && endChanges();
 lifetime.ending.on(abandonChanges);
 listen(window, 'pagehide', abandonChanges);
@@ -106,6 +117,6 @@ listen(window, 'pagehide', abandonChanges);
  */
 export function whileSessionChanges(change) {
   changes += 1;
-  windowStore.set('changing', Date.now());
+  windowStore.set(OWN_MARK, Date.now());
   return change().finally(() => --changes || endChanges());
 }

@@ -2,7 +2,7 @@
 
 import { get, hasActed, keepVisitor, session, setSiteSession, signedInSite } from './api.js';
 import { connection } from './connection.js';
-import { queueLogout, waitingLogouts } from './departure.js';
+import { forgetInForums, queueLogout, waitingLogouts } from './departure.js';
 import { feed } from './feed.js';
 import { findOtherHub, moveTo, patienceMs, REACHED_WITHIN_MS, takeBrought, usableHubs } from './hubs.js';
 import { inbox } from './inbox.js';
@@ -75,6 +75,10 @@ export const failover = {
     if (state) {
       moves = state.moves;
       state.logouts?.forEach(queueLogout);
+      // Somebody else may have used this hub's address in this browser.
+      if (!state.site && store.get('session') !== state.session) {
+        forgetInForums('');
+      }
       usePerson(state.subject ?? '');
       setSiteSession(state.site ?? '', state.session);
       if (!state.isReader) {

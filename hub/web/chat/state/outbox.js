@@ -112,7 +112,7 @@ function noteAttempt(action) {
     action.sid = '';
   }
   setField(action, 'ses', session());
-  update(action, { triedAt: Date.now(), afterId, heldBefore: site.status.held });
+  update(action, { triedAt: Date.now(), afterId, heldBefore: site.isKnown ? site.status.held : undefined });
 }
 
 /**
@@ -139,7 +139,7 @@ async function resolveDoubt(post) {
 async function resolveAuthor(action) {
   if (!await account.refresh()) {
     postpone(action);
-  } else if (action.user === account.user || account.standing?.email || (signedInSite() && account.user)) {
+  } else if (account.owns(action.user ?? 0) || (signedInSite() && account.user)) {
     update(action, { user: account.user });
   } else {
     update(action, { refusal: text(signedInSite() ? 'sign-on-ended' : 'logged-out') });

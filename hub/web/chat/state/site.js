@@ -3,12 +3,12 @@
 import { isRetryable } from '../core/retry.js';
 import { Signal } from '../core/signal.js';
 import { get, hasActed, keepVisitor, localRefusal, refusalOf, session, sessionChanged, setSignOnEnded, setSiteSession, signedInSite, write } from './api.js';
-import { forgetInForums, queueLogout, sendLogouts, setCookie, whileSessionChanges } from './departure.js';
+import { forgetInForums, PERSONAL, queueLogout, sendLogouts, setCookie, whileSessionChanges } from './departure.js';
 import { feed } from './feed.js';
 import { every, later, sleep } from './lifetime.js';
 import { page, tellParent, text } from './page.js';
 import { person } from './person.js';
-import { store } from './store.js';
+import { store, storeOf } from './store.js';
 import { stream } from './stream.js';
 
 /**
@@ -222,6 +222,9 @@ export const site = {
       return refusalOf(answer);
     }
     setSiteSession(slot, answer.value.session);
+    // The guest's drafts and unsent messages come along too.
+    const own = storeOf(page.subject);
+    store.names(PERSONAL).filter((name) => name.startsWith(slot)).forEach((name) => own.set(name, own.get(name) ?? store.get(name)));
     forgetInForums('', slot);
     store.set('name', null);
     setCookie('your_name', '');

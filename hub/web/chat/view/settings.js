@@ -93,6 +93,7 @@ function show() {
   };
   Object.entries(visible).forEach(([id, isVisible]) => { byId(id).hidden = !isVisible; });
   form.hidden = !account.mayWrite();
+  (standing?.email ? byId('logout').parentElement : byId('guest-leave'))?.before(byId('unsent-warning'));
   // The hidden field is for browsers that keep passwords.
   byId('account-email').textContent = inputById('account-name').value = standing?.email ?? '';
   byId('subscribe').textContent = text(standing?.subscribed ? 'unsubscribe' : 'subscribe');

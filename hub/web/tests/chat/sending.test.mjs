@@ -96,7 +96,9 @@ test('after an hour, a message is looked for, and sent again only if it is surel
   const cases = [
     ['it has arrived', () => [own(60, 'hi')], {}, 0, []],
     ['it has arrived with its typing notice\'s id, and another text', () => [own(61, 'HI')], { sid: '61' }, 0, []],
-    ['it waits for a moderator', () => [], { held: 1 }, 0, []],
+    ['it waits for a moderator', () => [], { held: 1, heldBefore: 0 }, 0, []],
+    ['an earlier one waits for a moderator', () => [], { held: 1, heldBefore: 1 }, 1, []],
+    ['one of the two waits for a moderator', () => [], { held: 1 }, 0, [doubt]],
     ['an earlier message has its text', () => [own(62, 'hi')], { afterId: 62 }, 1, []],
     ['one from before its first attempt has its text', () => [own(63, 'hi', 7200)], {}, 1, []],
     ['somebody else has written its text', () => [{ ...own(64, 'hi'), author: { id: 8 } }], {}, 1, []],
@@ -107,7 +109,7 @@ test('after an hour, a message is looked for, and sent again only if it is surel
   for (const [name, listed, facts, attempts, refusals] of cases) {
     held = facts.held ?? 0;
     answers({ value: { messages: listed() } }, { value: { id: 65 } });
-    outbox.start([{ ...message('133', facts.sid), afterId: facts.afterId, triedAt: Date.now() - 3_600_000, refusal: '' }]);
+    outbox.start([{ ...message('133', facts.sid), afterId: facts.afterId, heldBefore: facts.heldBefore, triedAt: Date.now() - 3_600_000, refusal: '' }]);
     await advance(9000);
     const posts = hub.requests.filter((one) => one.idempotency_key);
     assert.deepEqual([posts.length, outbox.unsent().map(({ refusal }) => refusal)], [attempts, refusals], name);
