@@ -315,7 +315,7 @@ pub fn csv_lines(messages: impl IntoIterator<Item = Cells>) -> Vec<u8> {
 /// Writes what somebody typed as one value, which is quoted as RFC 4180 has it. If it begins like a formula, an apostrophe comes first.
 ///
 /// A spreadsheet that expects commas takes our quotes for text, and makes a cell of each part of the value. So a later part gets an
-/// apostrophe too, but only if it would call a function or a program. `-5` and `@Ben` stay as they were typed.
+/// apostrophe too, but only if it begins with `=`, or would call a function or a program. `-5` and `@Ben` stay as they were typed.
 fn push_quoted(out: &mut Vec<u8>, text: &str) {
     let is_skipped = |c: char| c == '"' || c.is_whitespace() || c.is_control();
     let mut value = String::with_capacity(text.len() + 1);
@@ -323,7 +323,8 @@ fn push_quoted(out: &mut Vec<u8>, text: &str) {
         value.push('\'');
     }
     for (at, part) in text.split_inclusive([',', '\t', '\n', '\r']).enumerate() {
-        if at > 0 && part.trim_start_matches(is_skipped).starts_with(FORMULA_SIGNS) && has_call(part) {
+        let cell = part.trim_start_matches(is_skipped);
+        if at > 0 && (cell.starts_with(['=', '＝']) || cell.starts_with(FORMULA_SIGNS) && has_call(cell)) {
             value.push('\'');
         }
         value.push_str(part);
@@ -512,6 +513,8 @@ mod tests {
             ("hi,=SUM(A1),x", "\"hi,'=SUM(A1),x\""),
             ("a\r\n +cmd|x!A0", "\"a\r\n' +cmd|x!A0\""),
             ("a,\"＝T(1)", "\"a,'\"\"＝T(1)\""),
+            ("hi,=1+2", "\"hi,'=1+2\""),
+            ("hi,=T (1)", "\"hi,'=T (1)\""),
             (" =1", "\"' =1\""),
             ("at 4, -5; @Ben (hi)\n- tea", "\"at 4, -5; @Ben (hi)\n- tea\""),
             ("a-b, c-d = 1 + 2; e@f.org", "\"a-b, c-d = 1 + 2; e@f.org\""),
