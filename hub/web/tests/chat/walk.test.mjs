@@ -16,7 +16,7 @@ const NOTICED_MS = 8000;
 
 const BUGS = {
   'a logout leaves the drafts and the outbox': { file: 'departure.js', code: "  forgetInForums('');\n", replacement: '' },
-  'a post is sent again after a long outage without a look': { file: 'outbox.js', code: '} else if (isDoubtful(action)) {', replacement: '} else if (false) {' },
+  'a post is sent again after a long outage without a look': { file: 'outbox.js', code: 'else if (isDoubtful(', replacement: 'else if (false && isDoubtful(' },
   'a deletion is not stored': { file: 'outbox.js', code: '  store(pending);\n', replacement: '  pending.change && !pending.change.text || store(pending);\n' },
 };
 
