@@ -172,6 +172,7 @@ async function draw() {
   inputById('warnings').replaceChildren(...notices);
   showInvitation();
   show({ 'invited': !email && invitation(), 'login': !email, 'account': email, 'chooser': sites.length, 'create': email && !site && mayCreate });
+  show({ 'guest-choice': !email && profile.user });
   show({ 'closed': email && !site && !mayCreate, 'tabs': site, 'without-site': !site && !listed.policy.sites_only });
   showProfile(profile);
   inputById('site').replaceChildren(...sites.map((one) => new Option(one.settings.name, one.id)), new Option(`${text('new-site')}…`, NEW));
@@ -216,7 +217,7 @@ async function enter(wantedPanel = '') {
  */
 async function logIn(credentials, source) {
   const { email, password } = credentials;
-  const answer = await sendPassword({ 'email-opt': email, 'pd': password, 'leave_guest': 'unasked' });
+  const answer = await sendPassword({ 'email-opt': email, 'pd': password, 'leave_guest': inputById('guest-along').checked ? '0' : 'unasked' });
   if (!/LOGGED_IN|NEW_USER,/.test(answer)) {
     throw new Error(text('short-password', 8));
   }

@@ -78,8 +78,10 @@ pub use list::{KeptList, ListForm};
 pub use markup::is_harmless;
 pub use message::{
     Audience, Author, Message, State,
-    mentions::{People, display_name, is_made_up},
-    name_with_mark, post,
+    mentions::People,
+    name_with_mark,
+    names::{display_name, is_made_up},
+    post,
 };
 pub use name_holders::{NAME_HOLDERS_MAX, NameHolders};
 pub use names::look as look_of_name;

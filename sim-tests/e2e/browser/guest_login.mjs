@@ -63,6 +63,18 @@ export default async (person, { forum, email }) => {
   await edits(library, 'comment of Ann', 'later comment of Ann');
   await home.sees('later comment of Ann');
 
+  // The page of sites asks the same question.
+  const office = await person('Ann at work');
+  await office.open(1);
+  await office.say('comment from work');
+  await hasSentAll(office);
+  await office.page.goto(`${hubs[0]}/sites`);
+  await office.page.getByLabel('What was written here without a login is mine').check();
+  await office.page.locator('#email').fill(address);
+  await office.page.locator('#password').fill(PASSWORD);
+  await office.page.locator('#password').press('Enter');
+  await office.page.locator('#account').waitFor();
+
   await erasesAccount(home);
   await hasForgotten(home, ['secret ', address]);
   await eventually(async () => {

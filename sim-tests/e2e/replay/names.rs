@@ -174,13 +174,24 @@ pub fn level_dates(ours: &str, theirs: &str) -> String {
 
 /// Replaces the made-up names in our download by theirs. Ours have the number of the author's user, as in the chat.
 pub fn level_nameless(ours: &str, theirs: &str) -> String {
-    let words = |text: &str| text.split_once(": ").map(|(_, words)| words.to_owned());
-    level(ours, theirs, "\"text\":\"Anon ", |own, said| words(own) == words(said))
+    let is_number = |name: &str| name.starts_with(|letter: char| letter.is_ascii_digit());
+    level_until(':', ours, theirs, "\"text\":\"Anon ", |own, said| is_number(own) && is_number(said))
 }
 
 /// The texts after each `mark` in ours replaced by those in theirs where `is_same` says so.
 fn level(ours: &str, theirs: &str, mark: &str, is_same: impl Fn(&str, &str) -> bool) -> String {
-    let value = |text: &str| text.split('"').next().unwrap_or_default().to_owned();
+    level_until('"', ours, theirs, mark, is_same)
+}
+
+/// Does the same for texts that reach up to the character `end`.
+fn level_until(
+    end: char,
+    ours: &str,
+    theirs: &str,
+    mark: &str,
+    is_same: impl Fn(&str, &str) -> bool,
+) -> String {
+    let value = |text: &str| text.split(end).next().unwrap_or_default().to_owned();
     let theirs: Vec<String> = theirs.split(mark).skip(1).map(value).collect();
     let mut parts = ours.split(mark);
     let mut out = parts.next().unwrap_or_default().to_owned();

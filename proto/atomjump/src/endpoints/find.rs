@@ -17,7 +17,7 @@ use crate::{
     call::Call,
     encryption, json,
     language::Words,
-    message::{Message, mentions::is_made_up},
+    message::{Message, names::is_made_up},
     normalize,
     pictures::name_pictures,
     session::Session,

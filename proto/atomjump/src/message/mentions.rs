@@ -4,7 +4,7 @@ use std::{cmp::Reverse, collections::BTreeMap};
 
 use loop_proto::v1;
 
-use super::{Message, State};
+use super::{Message, State, names::display_name};
 use crate::text::without_addresses;
 
 /// Each `@` is compared with every name, so a text of nothing else must not cost thousands of such searches.
@@ -90,21 +90,6 @@ impl People {
         }
         found
     }
-}
-
-/// What somebody is called everywhere. Two people may get the same made-up name, so that has their user in place of its number.
-pub fn display_name(shown: &str, user: Option<u32>) -> String {
-    match user {
-        Some(user) if is_made_up(shown) => format!("Anon {user}"),
-        _ => shown.to_owned(),
-    }
-}
-
-/// Returns whether a name is empty, or one that hubs make up for a visitor who gives none, such as "Anon 07 ➁".
-pub fn is_made_up(shown: &str) -> bool {
-    let is_number = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
-    let name = super::without_mark(shown, "");
-    shown.is_empty() || name.strip_prefix("Anon ").is_some_and(is_number)
 }
 
 /// What follows `@` to mention somebody, in lower case.

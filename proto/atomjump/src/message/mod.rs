@@ -3,11 +3,13 @@
 //! The encodings cannot change: old peers would drop new columns, and digests and fingerprints cover today's bytes.
 
 pub(crate) mod mentions;
+pub(crate) mod names;
 pub mod post;
 mod wire;
 
 use loop_proto::v1::{self, MessageStatus};
 
+use self::names::without_mark;
 use crate::{
     annotations::{Annotations, Reply},
     endpoints::shout::{USERNAME_BYTES_MAX, is_to_group},
@@ -36,7 +38,7 @@ impl<'a> Author<'a> {
 
     /// Returns what the author is called everywhere. A visitor without a name is called after their user.
     pub fn display_name(&self) -> String {
-        mentions::display_name(self.shown, self.id)
+        names::display_name(self.shown, self.id)
     }
 
     /// As the API has it, without a role.
@@ -192,16 +194,6 @@ pub(crate) fn split(row: &v1::MessageStored) -> (&str, &str) {
     match text[from..].find(SEPARATOR) {
         Some(at) => (&text[..from + at], &text[from + at + SEPARATOR.len()..]),
         None => (name, text),
-    }
-}
-
-/// `kept` is the name's beginning. A mark within it was typed.
-fn without_mark<'a>(shown: &'a str, kept: &str) -> &'a str {
-    let is_mark =
-        |mark: &str| mark == "()" || mark.parse().is_ok_and(|mark: char| ('➁'..='➈').contains(&mark));
-    match shown.rsplit_once(' ') {
-        Some((name, mark)) if name.len() >= kept.len() && is_mark(mark) => name,
-        _ => shown,
     }
 }
 
