@@ -160,6 +160,9 @@ impl Story {
             (Person::with_account(&hub.url, "Olga", 1).await?.user().await? == olga.user().await?).into();
 
         found["Olga owns what she has claimed"] = standing(&olga, "vault").await?["owner"].take();
+        // A server that is restored without the key of private messages signs other logout keys.
+        let has_logout_key = found["subscriber"]["logout_key"].as_str().is_some_and(|key| !key.is_empty());
+        found["subscriber"]["logout_key"] = has_logout_key.into();
         Ok(found)
     }
 
