@@ -39,7 +39,8 @@ impl Tokenizer {
 
 /// The length of the rest of a string, template or regular expression, with the first of `ends` that is not escaped.
 fn literal_len(rest: &str, ends: &[&str]) -> usize {
-    let (mut chars, mut is_in_class) = (rest.char_indices(), false);
+    let mut chars = rest.char_indices();
+    let mut is_in_class = false;
     while let Some((at, c)) = chars.next() {
         match c {
             '\\' => drop(chars.next()),
