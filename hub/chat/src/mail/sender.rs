@@ -147,17 +147,20 @@ impl Work for Shift<'_> {
     }
 }
 
+/// Makes the series of failed mails exist. An alert uses them, and Prometheus does not count the first value of a series as an increase.
+pub(super) fn register_counters() {
+    for kind in waiting::KINDS.into_iter().chain([DIGEST]) {
+        counter!("loop_mails_total", "kind" => kind, "outcome" => "refused").increment(0);
+        counter!("loop_mails_total", "kind" => kind, "outcome" => "given_up").increment(0);
+    }
+}
+
 impl Mailer {
     /// Nothing is sent before [`Self::run`].
     pub(super) fn new(Mailing { config, links }: Mailing, parts: MailerParts) -> Arc<Self> {
         let MailerParts { raft, log, windows, io, shutdown } = parts;
         links.set_level(log.read(HubState::level));
         let public_url = links.public_url().to_owned();
-        // An alert uses these, and Prometheus does not count the first value of a series as an increase.
-        for kind in waiting::KINDS.into_iter().chain([DIGEST]) {
-            counter!("loop_mails_total", "kind" => kind, "outcome" => "refused").increment(0);
-            counter!("loop_mails_total", "kind" => kind, "outcome" => "given_up").increment(0);
-        }
         Arc::new(Self {
             raft,
             readers: Readers { log: log.clone(), windows, public_url },

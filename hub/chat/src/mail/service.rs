@@ -6,7 +6,7 @@ use futures::future::BoxFuture;
 use loop_net::live::Live;
 use parking_lot::Mutex;
 
-use super::sender::{Mailer, MailerParts};
+use super::sender::{Mailer, MailerParts, register_counters};
 use crate::settings::ChatSettings;
 
 /// A hub's way to send mail.
@@ -19,6 +19,7 @@ pub struct MailService {
 impl MailService {
     /// Nothing is sent before [`Self::run`].
     pub fn new(settings: Live<ChatSettings>, parts: MailerParts) -> Arc<Self> {
+        register_counters();
         Arc::new(Self { settings, parts, mailer: Mutex::default() })
     }
 
