@@ -273,7 +273,7 @@ pub struct Options {
     /// Folder for this hub's daily backups, best on another disk [default: `backups` in --data-dir]
     #[arg(long, env = "LOOP_HUB_BACKUP_DIR", value_name = "DIR", help_heading = RAFT)]
     pub backup_dir: Option<PathBuf>,
-    /// Number of daily backups to keep. 0: make none [default: 7; an observer makes none]
+    /// Number of days whose backups are kept. 0: make none [default: 7; an observer makes none]
     #[arg(long, env = "LOOP_HUB_BACKUP_KEEP", value_name = "NUMBER", help_heading = RAFT)]
     pub backup_keep: Option<usize>,
     /// Database into which this hub writes its tasks, forums and peers, for queries in SQL:
