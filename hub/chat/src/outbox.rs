@@ -126,7 +126,9 @@ pub(crate) async fn look_up_for(
         log.read(|state| (state.forum_by_key(key), state.access(Principal::User(user), key, None, now)));
     let forum = forum.filter(|_| matches!(access, Ok(_) | Err(Exclusion::Password)))?;
     // A mention in a private message reaches only its recipient.
-    let is_for_others = subject.message.as_ref().is_some_and(|one| one.private && one.to != Some(user));
+    let is_theirs = |to| to == user || log.read(|state| state.person_in(key, to)) == user;
+    let is_for_others =
+        subject.message.as_ref().is_some_and(|one| one.private && !one.to.is_some_and(is_theirs));
     // Whoever has unsubscribed from a forum has asked to hear no more of it.
     let has_unsubscribed = windows.read_head(Some(forum), until, |view| {
         Ok(view

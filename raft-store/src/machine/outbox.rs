@@ -170,10 +170,11 @@ impl HubState {
         let mut all = BTreeMap::new();
         let Some(record) = self.sites.site(site).filter(|_| self.level >= level::OUTBOX) else { return all };
         let (topic, author) = (notification.topic(), notification.author);
-        let mut tell = |user: u32, topic: Topic| {
+        let mut tell = |named: u32, topic: Topic| {
+            let user = self.reader_for(site, named);
             let is_concerned = user != Mailbox::OF_SITE
                 && (user != author || topic == Topic::Report)
-                && (topic != Topic::Reply || self.takes_replies(site, record, (user, author)));
+                && (topic != Topic::Reply || self.takes_replies(site, record, (named, author)));
             if !is_concerned {
                 return;
             }
@@ -206,6 +207,13 @@ impl HubState {
         }
         all.retain(|_, _| !self.sites.backups().is_drill);
         all
+    }
+
+    /// Returns who is told of answers to a user. A guest's heir takes over outside desks, once mail reaches that account.
+    fn reader_for(&self, site: Scope, user: u32) -> u32 {
+        let gets_mail = |heir: &u32| self.mailbox(site, *heir).is_some_and(|mailbox| mailbox.is_confirmed);
+        let heir = self.sites.heir_of(user).filter(|_| !self.sites.is_desk(site));
+        heir.filter(gets_mail).unwrap_or(user)
     }
 
     /// Anybody can make a site and name any user in it, so only those are mailed who have taken part there.

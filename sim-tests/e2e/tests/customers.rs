@@ -210,20 +210,22 @@ async fn an_heir_keeps_both_conversations_through_a_restore_and_loses_both_to_a_
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_login_outside_the_desks_chat_takes_no_conversation_along() -> Result<()> {
+async fn a_login_outside_the_desks_chat_takes_its_conversation_along_only_after_the_question() -> Result<()> {
     let shop = Shop::open().await?;
     let email = Person::with_account(&shop.hub.url, "Ben", 2).await?.email();
-    let pages = [
-        (("passcode", "garden"), false),
-        (("leave_guest", "1"), false),
-        (("leave_guest", "unasked"), false),
-        (("passcode", &*shop.forum), true),
+    let pages: [(&[_], bool); 6] = [
+        (&[("passcode", "garden")], false),
+        (&[("passcode", "garden"), ("leave_guest", "")], false),
+        (&[("passcode", "garden"), ("leave_guest", "0")], true),
+        (&[("leave_guest", "1")], false),
+        (&[("leave_guest", "unasked")], false),
+        (&[("passcode", &*shop.forum)], true),
     ];
     for (address, (page, is_taken)) in (3..).zip(pages) {
         let browser = shop.guest("Ann", address)?;
         let asked = shop.ask(&browser, "Is it in stock?").await?;
-        let answer =
-            browser.form("confirm.php", &[("email-opt", &email), ("pd", PASSWORD), page], &[]).await?;
+        let form = [&[("email-opt", &*email), ("pd", PASSWORD)], page].concat();
+        let answer = browser.form("confirm.php", &form, &[]).await?;
         assert!(answer.body.contains("LOGGED_IN"), "{answer:?}");
         assert_eq!(shop.newest().await?["user_id"] != asked["user_id"], is_taken, "{page:?}");
     }

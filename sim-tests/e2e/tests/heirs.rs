@@ -7,7 +7,7 @@ use loop_sim_tests::{
 };
 use serde_json::{Value, json};
 
-use crate::{access::texts, desks::key_of, erasure::await_deletion, sites::token};
+use crate::{access::texts, desks::key_of, erasure::await_deletion, sink::Sink, sites::token};
 
 async fn whisper(from: &Person, forum: &str, to: u64, text: &str) -> Result<u64> {
     let sent = from.call("POST messages", json!({"forum": forum, "to": to, "text": text})).await?;
@@ -86,6 +86,26 @@ async fn an_account_has_its_guests_messages_until_it_is_erased() -> Result<()> {
             assert_eq!(texts(&ben.at(&hub.url), forum).await?, ["Hello", "To Ann", "To Ann, later"]);
         }
     }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn answers_to_a_guest_are_mailed_to_their_account() -> Result<()> {
+    let sink = Sink::start().await?;
+    let hub = sink.hub().await?;
+    let owner = Person::with_account(&hub.url, "Olga", 1).await?;
+    let site = owner.create_site(json!({})).await?;
+    owner.act(&site, "", json!({"set_support": {"mail": true, "mail_delay_s": 1}})).await?;
+    let forum = format!("{site}/chat");
+    let at_home = sink.confirmed(&hub, "Ann", 2).await?;
+
+    let mut ann = Person::new(&hub.url, "Ann", 3)?;
+    ann.write(&forum, "Is it in stock?").await?;
+    let guest = ann.user().await?;
+    ann.log_in(&at_home.email()).await?;
+    whisper(&owner, &forum, guest, "Two are left").await?;
+    let mail = sink.mail_with(&at_home.email(), "> Two are left").await;
+    assert!(!mail.contains("resume="), "the link leads to the guest: {mail}");
     Ok(())
 }
 

@@ -54,7 +54,8 @@ impl GuestFate {
     }
 }
 
-/// A browser may be shared, and only a desk's own chat asks whose its conversation is. A program has a session for each person.
+/// A browser may be shared, so a page takes the conversations of other desks along only if it has asked who the guest was. A program has a
+/// session for each person.
 #[derive(Clone, Copy)]
 pub(super) enum Desks {
     All,
@@ -63,9 +64,9 @@ pub(super) enum Desks {
 
 impl Desks {
     fn of(call: &ClientCall) -> Self {
-        match call.forum_name() {
-            None if call.params.get("leave_guest") != Some(UNASKED) => Self::All,
-            name => Self::Only(name.and_then(Scope::of_prefix)),
+        match (call.params.non_empty("leave_guest"), call.forum_name()) {
+            (Some(UNASKED), name) | (None, name @ Some(_)) => Self::Only(name.and_then(Scope::of_prefix)),
+            _ => Self::All,
         }
     }
 

@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use loop_atomjump::{ForumWindow, Message, State, Words, words_of};
+use loop_atomjump::{ForumWindow, Guests, Message, State, Words, words_of};
 use loop_hub_consensus::log::AgreedLog;
 use loop_hub_gateway::CallError;
 use loop_proto::{
@@ -79,17 +79,25 @@ impl Readers {
         let until = Instant::now() + ROWS_WITHIN;
         let Some((forum, message)) = self.message(notice, until).await? else { return Ok(None) };
         let Some(to) = Audience::of(&message) else { return Ok(None) };
+        let key = ForumKey(notice.key.scope.0);
+        let (to, guests) = self.log.read(|state| match to {
+            Audience::Forum => (to, Guests::NONE),
+            Audience::User(user) => {
+                let person = state.person_in(key, user);
+                (Audience::User(person), state.guests_in(Some(key), person))
+            }
+        });
         let owner = self.log.read(|state| state.forum(forum)?.access.owner);
         let look = self.windows.read(Some(forum), until, |view| {
             let Some(window) = view.window else { return Ok(None) };
             let Some(row) = window.forum() else { return Ok(None) };
-            Ok(Some((listeners(window, to, &message, owner), row.title.clone(), row.password_hash.is_some())))
+            let users = listeners(window, (to, &guests), &message, owner);
+            Ok(Some((users, row.title.clone(), row.password_hash.is_some())))
         });
         let Some((mut users, title, had_password)) = look.await? else { return Ok(None) };
         self.windows.require_confirmed_subscribers(forum)?;
         users.retain(|user| only.is_none_or(|only| only == *user));
 
-        let key = ForumKey(notice.key.scope.0);
         let now = self.log.now();
         let is_open = self.log.read(|state| {
             let may_read = |user| {
@@ -153,6 +161,7 @@ pub(super) fn may_tell_anybody(state: &HubState, forum: &Forum, to: Audience) ->
         // The first one who subscribes makes the user who stands for all of them.
         (Audience::Forum, None) => forum.group_user().is_some(),
         (Audience::User(user), _) => {
+            let user = state.person_in(forum.key, user);
             // A site that sends digests has it in its outbox.
             let site = state.sites().of_forum(forum.key);
             has_confirmed_address(state, user)
@@ -161,12 +170,17 @@ pub(super) fn may_tell_anybody(state: &HubState, forum: &Forum, to: Audience) ->
     }
 }
 
-/// Who is told of a message.
-fn listeners(window: &ForumWindow, to: Audience, message: &v1::MessageStored, owner: Option<u32>) -> Users {
+/// Returns who is told of a message. The guests are those whom its recipient has inherited.
+fn listeners(
+    window: &ForumWindow,
+    (to, guests): (Audience, &Guests),
+    message: &v1::MessageStored,
+    owner: Option<u32>,
+) -> Users {
     let group = window.forum().and_then(|row| row.group_user_id);
     let is_for_group = group.is_some() && message.whisper_to_id == group;
     match to {
-        Audience::User(user) if hears_of_whispers(window, user, message, owner) => vec![user],
+        Audience::User(user) if hears_of_whispers(window, (user, guests), message, owner) => vec![user],
         Audience::User(_) => Vec::new(),
         // Anybody can write to the address of all subscribers.
         Audience::Forum if !message.whisper_to_address.is_empty() && !is_for_group => Vec::new(),
@@ -182,12 +196,16 @@ fn listeners(window: &ForumWindow, to: Audience, message: &v1::MessageStored, ow
 /// wants no mail from there. The forum's owner need not have written there.
 fn hears_of_whispers(
     window: &ForumWindow,
-    user: u32,
+    (user, guests): (u32, &Guests),
     message: &v1::MessageStored,
     owner: Option<u32>,
 ) -> bool {
     let lately_s = message.shouted_at_s.saturating_sub(QUIET_MS / 1000);
-    let last = window.active_before(None).find(|row| row.author_id == Some(user)).map(|row| row.shouted_at_s);
+    let is_theirs = |author| author == user || guests.ids().contains(&author);
+    let last = window
+        .active_before(None)
+        .find(|row| row.author_id.is_some_and(is_theirs))
+        .map(|row| row.shouted_at_s);
     let subscription = window.subscriptions().find(|row| row.user_id == user).map(|row| row.active);
     let is_known = subscription.unwrap_or(last.is_some() || owner == Some(user));
     is_known && message.author_id != Some(user) && last.is_none_or(|last_s| last_s < lately_s)
@@ -259,7 +277,7 @@ mod tests {
         let told = |to, address: &str, whisper_to_id| {
             let whisper_to_address = address.to_owned();
             let message = v1::MessageStored { whisper_to_address, whisper_to_id, ..message(10, stranger, 0) };
-            listeners(&window, to, &message, Some(owner))
+            listeners(&window, (to, &Guests::NONE), &message, Some(owner))
         };
         for (user, hears) in [
             (present, false),
@@ -273,6 +291,11 @@ mod tests {
             let users = if hears { vec![user] } else { vec![] };
             assert_eq!(told(Audience::User(user), "192.1.2.3", Some(user)), users, "{user}");
         }
+        let to_heir_of = |guest| {
+            let heir = (unknown, &Guests::from_iter([guest]));
+            hears_of_whispers(&window, heir, &message(10, stranger, 0), None)
+        };
+        assert_eq!([away, present].map(to_heir_of), [true, false]);
         assert_eq!(told(Audience::Forum, "", None), [subscriber]);
         assert_eq!(told(Audience::Forum, "1.1.2.1", Some(99)), [subscriber]);
         assert!(told(Audience::Forum, "1.1.2.1", Some(away)).is_empty());

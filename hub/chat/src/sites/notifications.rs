@@ -53,7 +53,8 @@ pub(super) async fn mark_read(cx: &Context<'_>, asked: v1::MarkRead) -> Reply {
     let Some(user) = cx.user() else { return Ok(v1::SiteReply::default()) };
     let seen: Vec<_> = cx.read(|state| {
         let devices = state.sites().subscriptions(site).filter(|one| one.user_id == user);
-        let own = devices.map(|one| Destination::Push(one.id)).chain([Destination::Mail(user)]);
+        let mailboxes = state.sites().with_guests(user).map(Destination::Mail);
+        let own = devices.map(|one| Destination::Push(one.id)).chain(mailboxes);
         let queued = own.flat_map(|to| state.sites().queued(Queue { site, to }));
         queued.filter(|entry| is_seen(entry)).map(|entry| entry.to_wire()).collect()
     });

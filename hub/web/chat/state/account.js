@@ -256,11 +256,12 @@ export const account = {
    * Logs in, and ends the run. After a failure it resolves with the error's text, which is empty for a wrong password.
    * @param {string} address
    * @param {string} password
-   * @param {boolean} leavesGuest Somebody else has written as the guest, so nothing of theirs comes along.
+   * @param {boolean | undefined} leavesGuest Whether somebody else has written as the guest. It is undefined if the page has not asked.
    */
   async logIn(address, password, leavesGuest) {
     const guestName = leavesGuest ? '' : account.name;
-    const { code, error } = await account.confirm([['email-opt', address], ['pd', password], leavesGuest ? ['leave_guest', '1'] : ['your-name-opt', guestName]]);
+    const answer = leavesGuest === undefined ? '' : `${Number(leavesGuest)}`;
+    const { code, error } = await account.confirm([['email-opt', address], ['pd', password], ['leave_guest', answer], ['your-name-opt', guestName]]);
     if (!['LOGGED_IN', 'NEW_USER'].includes(code)) {
       isLoginLost = !code && !leavesGuest;
       return error;

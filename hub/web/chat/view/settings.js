@@ -120,7 +120,8 @@ async function logOut() {
 }
 
 async function logIn() {
-  const error = await account.logIn(email.value.trim(), password.value, isGuestWithMessages() && !inputById('guest-along').checked);
+  const leavesGuest = isGuestWithMessages() ? !inputById('guest-along').checked : undefined;
+  const error = await account.logIn(email.value.trim(), password.value, leavesGuest);
   report(error || wrongPassword(password.value));
 }
 

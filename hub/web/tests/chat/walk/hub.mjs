@@ -148,7 +148,7 @@ export class Hub {
   }
 
   #logIn({ 'email-opt': email, 'leave_guest': leavesGuest }, session) {
-    const guest = leavesGuest ? 0 : session.user;
+    const guest = leavesGuest === '1' ? 0 : session.user;
     const isNew = !this.accounts.has(email);
     if (isNew) {
       this.accounts.set(email, { email, user: guest || ++this.#lastId, guests: [] });
