@@ -6,6 +6,8 @@
 const READ_TIMEOUT_MS = 10_000;
 /** The slowest order is a test mail, for which the hub waits up to 25 seconds. */
 const ORDER_TIMEOUT_MS = 40_000;
+/** A proxy answers with these statuses when it has had no answer from the hub. */
+const PROXY_FAILURES = [502, 504];
 const RECONNECT_MS = 1000;
 /** The hub sends a summary at least every five seconds. */
 const SILENCE_MAX_MS = 12_000;
@@ -60,6 +62,20 @@ export async function orderFile(path) {
 export function order(path, body) {
   const headers = { 'content-type': 'application/json' };
   return ask(path, { method: 'POST', headers, body: JSON.stringify(body), signal: AbortSignal.timeout(ORDER_TIMEOUT_MS) });
+}
+
+/**
+ * Orders a site. The hub goes on when its answer is lost, and only that answer has the password of the owner's new account.
+ * @param {object} site
+ */
+export async function orderSite(site) {
+  try {
+    return await order('api/site', site);
+  } catch (cause) {
+    if (cause instanceof Refusal && !PROXY_FAILURES.includes(cause.status)) throw cause;
+    const advice = 'Look under “Sites” before you try again. If it is there, “Reset a password” gives its owner’s new account a password that you can pass on.';
+    throw new Error(`The hub has not answered, but it may have created the site. ${advice}`, { cause });
+  }
 }
 
 /**

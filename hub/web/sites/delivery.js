@@ -1,6 +1,6 @@
 // Makes the requests for one action of the inbox's outbox.
 
-import { findArrival } from '../chat/core/arrival.js';
+import { asMessagePage, findArrival } from '../chat/core/arrival.js';
 import { isSettled, requestOf, setField } from '../chat/core/retry.js';
 import { ask, call, hubTime, isRefusal, PAGE } from './api.js';
 
@@ -36,11 +36,10 @@ export async function deliver(action) {
  */
 async function listConversation({ site, conversation }, offset) {
   try {
-    /** @type {{ messages: import('../chat/state/inbox.js').SiteMessage[], more: boolean }} */
+    /** @type {{ messages: import('../chat/core/arrival.js').SiteMessage[], more: boolean }} */
     const reply = await ask(site, { show_conversation: { id: conversation, offset } });
-    const messages = reply.messages.filter((one) => !one.unavailable).map((one) => ({ ...one, at: one.at_s, author: { id: one.user_id, name: one.name } }));
     const older = reply.more ? String(offset + PAGE) : '';
-    return { value: { messages, older, incomplete: messages.length < reply.messages.length }, hubTime: hubTime() };
+    return { value: { ...asMessagePage(reply.messages), older }, hubTime: hubTime() };
   } catch (error) {
     return { value: isRefusal(error) ? { incomplete: true } : null };
   }

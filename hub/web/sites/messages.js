@@ -21,6 +21,15 @@ export const markOf = (author) => (author.signed_on ? [h('span', { className: 'r
 export const nameOf = ({ user_id: user, name }) => displayName({ user, shown: name || 'Anon 0' }, text('nobody'));
 
 /**
+ * Returns the words that say whom a private message is for. They are empty for a public one.
+ * @param {{ private: boolean, recipient?: string }} message
+ */
+export function audienceOf({ private: isPrivate, recipient }) {
+  const reader = recipient ? nameOf({ user_id: 0, name: recipient }) : text('owners');
+  return isPrivate ? text('private-to', isolated(reader)) : '';
+}
+
+/**
  * Only this hub's own pictures are loaded: whoever writes another address would learn who reads.
  * @type {import('../chat/view/parts.js').AddressRenderer}
  */

@@ -3,12 +3,12 @@
 import { h, isolated } from '../chat/view/dom.js';
 import { ask, call, collect, isRefusal } from './api.js';
 import { button, danger, hint, line, onSubmit } from './dom.js';
-import { banButton, forumLink, nameOf, renderMessage } from './messages.js';
+import { audienceOf, banButton, forumLink, nameOf, renderMessage } from './messages.js';
 import { text } from './texts.js';
 
 /**
  * @typedef {{ id: string, kind: string, forum: string, at_s: number, user_id: number, author: string, text: string, message_id: number,
- *   reason: string, state: string, signed_on: boolean, sub: string }} Item
+ *   reason: string, state: string, signed_on: boolean, sub: string, private: boolean, recipient?: string }} Item
  * @typedef {(action: object) => Promise<void>} Act
  */
 
@@ -62,8 +62,9 @@ function actions(site, item, refresh) {
 function render(site, item, refresh) {
   const report = `${text('was-reported')}${item.reason ? `: “${isolated(item.reason)}”` : ''}`;
   const kind = item.kind === 'held' ? text(`held-${item.reason}`) : item.kind === 'report' ? report : text('private-message');
+  const facts = [kind, audienceOf(item)].filter(Boolean).join(' · ');
   return h('li', {},
-    h('p', { className: 'hint' }, kind, ...(item.forum ? [' · ', forumLink(site, item.forum)] : [])),
+    h('p', { className: 'hint' }, facts, ...(item.forum ? [' · ', forumLink(site, item.forum)] : [])),
     renderMessage({ ...item, name: item.author }, item.state ? hint(text(item.state)) : undefined),
     ...actions(site, item, refresh));
 }

@@ -3,11 +3,12 @@
 // The outbox is the browser's storage, where the chat keeps each of these *actions* until a hub confirms it. The open conversation sends its
 // own, and this page sends all others. Another tab may send the same action: hubs recognise an answer by its number.
 
-import { isDoubtful, isSentElsewhere, isUnwritten, nextPause, requestOf, setField, titleOf } from '../chat/core/retry.js';
+import { firstAttempt, isDoubtful, isSentElsewhere, isUnwritten, nextPause, requestOf, titleOf } from '../chat/core/retry.js';
 import { Signal } from '../chat/core/signal.js';
 import { shortened } from '../chat/core/text.js';
 import { later, listen } from '../chat/state/lifetime.js';
 import { store } from '../chat/state/store.js';
+import { inTurn } from '../chat/state/turns.js';
 import { isolated } from '../chat/view/dom.js';
 import { currentSession, isRefusal, RequestError } from './api.js';
 import { deliver, lookUp } from './delivery.js';
@@ -68,11 +69,7 @@ function confirm(name, id) {
  */
 function noteAttempt(name, action) {
   if (!action.triedAt) {
-    const afterId = lastSentId(name);
-    // With the id of a typing notice that is older than the previous answer, this answer would stand before it.
-    const sid = Number(action.sid) < afterId ? '' : action.sid;
-    setField(action, 'ses', currentSession());
-    update(name, Object.assign(action, { triedAt: Date.now(), afterId, sid }));
+    update(name, Object.assign(action, firstAttempt(action, lastSentId(name), currentSession(), Date.now())));
   }
 }
 
@@ -157,9 +154,10 @@ async function flush() {
   pauseMs = nextPause(pauseMs, 0);
   // A conversation whose peers are away must not hold up the others.
   const heldUp = new Set();
-  for (const [name, { refusal, envelope: { conversation } }] of entries()) {
-    const isDue = !refusal && !heldUp.has(conversation);
-    if (isDue && (outbox.isOpen(conversation) || !await advance(name))) {
+  for (const [name, action] of entries()) {
+    const { conversation } = action.envelope;
+    const isDue = !action.refusal && !heldUp.has(conversation);
+    if (isDue && (outbox.isOpen(conversation) || !await inTurn(action, () => advance(name)))) {
       heldUp.add(conversation);
     }
   }

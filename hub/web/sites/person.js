@@ -1,11 +1,11 @@
 // Knows who is logged in, and replaces the page's run when that changes. No view has to forget them, as `chat/state/lifetime.js` explains.
 
 import { isMadeUp } from '../chat/core/people.js';
-import { forgetOrdinaryPerson, hasLeftElsewhere, hasUnsent, isSessionChanging, newSession, PERSONAL, queueLogout, whileSessionChanges } from '../chat/state/departure.js';
+import { endSession, forgetOrdinaryPerson, hasLeftElsewhere, hasUnsent, isSessionChanging, logoutKeys, newSession, PERSONAL, verdictOn, whileSessionChanges } from '../chat/state/departure.js';
 import { lifetime, listen, sleep } from '../chat/state/lifetime.js';
 import { store } from '../chat/state/store.js';
 import { byId } from '../chat/view/dom.js';
-import { adoptSession, currentSession, insistOnUser, script, sessionRefused } from './api.js';
+import { adoptSession, continueSession, currentSession, insistOnUser, script, sessionRefused } from './api.js';
 import { language, text } from './texts.js';
 import { hasUnsaved } from './unsaved.js';
 
@@ -22,8 +22,6 @@ const CHECK_AGAIN_MS = 1000;
 
 /** @type {Standing | null} */
 let standing = null;
-/** The hub has said that of this id of the session. */
-let knownSession = '';
 
 /** Removes the frames of chats. Each stores its draft as it goes, which must not bring back anything of a person who is forgotten. */
 function closeChats() {
@@ -56,18 +54,11 @@ function leave(session, handover = {}) {
   lifetime.restart({ ...handover, said, isLoggedOut });
 }
 
-/**
- * Returns what the hub's answer means for this run.
- * @param {Standing} now
- * @returns {'stays' | 'leaves' | 'enters'} The last means that another page of this browser has logged in.
- */
-function verdictOn(now) {
+/** Returns whom the page expects in its session. It tells no guest from another. */
+function expectedIdentity() {
   // Whoever was logged in here may have left while no page was open.
-  const before = standing ? person.user : store.get('account');
-  if (now.ended || (before && (Number(now.user) !== before || !now.email))) {
-    return 'leaves';
-  }
-  return standing && !before && now.email ? 'enters' : 'stays';
+  const user = standing ? person.user : store.get('account');
+  return standing || user ? { user, email: Boolean(user) } : null;
 }
 
 /**
@@ -76,7 +67,11 @@ function verdictOn(now) {
  */
 function take(now) {
   standing = now;
-  knownSession = currentSession();
+  logoutKeys.set(currentSession(), now.logout_key);
+  // Hubs refuse writes in a session that has ended.
+  if (now.ended) {
+    continueSession(newSession());
+  }
   if (now.email) {
     person.user = Number(now.user);
     insistOnUser(person.user);
@@ -98,7 +93,7 @@ export async function fetchProfile() {
     return fetchProfile();
   }
 
-  const verdict = verdictOn(now);
+  const verdict = verdictOn(now, expectedIdentity(), now.ended ? asked : '');
   if (hasLeftElsewhere()) {
     leave();
   } else if (verdict === 'stays') {
@@ -145,9 +140,7 @@ export const person = {
 
   /** Logs this browser out at once. The hub hears of it as soon as it can. */
   logOut() {
-    // A key ends only the id for which it was made.
-    const key = knownSession === currentSession() && standing?.logout_key;
-    queueLogout(key ? { key } : { ses: currentSession() });
+    endSession(currentSession());
     leave();
   },
 };

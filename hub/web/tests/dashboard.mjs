@@ -1,7 +1,7 @@
 // Tests the dashboard's pure functions: the picture's scene, the charts' scales, the checklist and the wording.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Poll } from '../dashboard/api.js';
+import { orderSite, Poll } from '../dashboard/api.js';
 import { isBrandNew, stepsOf } from '../dashboard/checklist.js';
 import { changesBetween, sceneOf, wordsOf } from '../dashboard/picture.js';
 import { adviceFor } from '../dashboard/remedies.js';
@@ -188,4 +188,13 @@ test('a poll ignores an answer that a newer request has overtaken', async () => 
   const poll = new Poll({ everyMs: 1000, load: async () => answers.shift(), show: (answer) => shown.push(answer) });
   await Promise.all([poll.refresh(), poll.refresh()]);
   assert.deepEqual(shown, ['new']);
+});
+
+test('a site whose answer is lost may exist, and the operator learns how its owner gets a password', async (context) => {
+  const { mock } = context.mock.method(globalThis, 'fetch', () => Promise.reject(new Error('timed out')));
+  await assert.rejects(orderSite({}), /Reset a password/);
+  mock.mockImplementation(async () => new Response('', { status: 504 }));
+  await assert.rejects(orderSite({}), /Reset a password/);
+  mock.mockImplementation(async () => new Response('the quota is used up', { status: 503 }));
+  await assert.rejects(orderSite({}), { message: 'the quota is used up' });
 });

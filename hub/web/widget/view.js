@@ -37,6 +37,7 @@ const STYLE = `
   .left .teaser{left:0;right:auto}
   .top .teaser{top:68px;bottom:auto}
   svg{flex:none;width:28px;height:28px;fill:none;stroke:currentColor;stroke-width:1.8;stroke-linejoin:round}
+  section:not([hidden])+* path{translate:-24px}
   .badge{position:absolute;top:-6px;right:-6px;min-width:24px;padding:0 6px;border:2px solid var(--back);border-radius:12px;
   font:700 12px/20px system-ui,sans-serif;white-space:nowrap;background:#59636e;color:#fff}
   .for-you{background:#c5221f}
@@ -90,7 +91,8 @@ export function createView(options, target) {
   const label = chat + (options.title ? `: ${options.title}` : '');
 
   const badge = h('span', { class: 'badge', hidden: '', dir: 'ltr' });
-  const bubble = h('path', { d: 'M5 4h14a2 2 0 0 1 2 2v9a2 2 0 0 1-2 2h-7l-5 4v-4H5a2 2 0 0 1-2-2V6a2 2 0 0 1 2-2Z' });
+  // The button closes an open chat that cannot be reached. So a cross lies beside the bubble, and the style moves it into view then.
+  const bubble = h('path', { d: 'M5 4h14a2 2 0 0 1 2 2v9a2 2 0 0 1-2 2h-7l-5 4v-4H5a2 2 0 0 1-2-2V6a2 2 0 0 1 2-2Zm25 2 12 12m0-12-12 12' });
   const text = h('span', { class: 'text', dir: 'auto' });
   const opener = h('button', { class: 'opener', 'aria-haspopup': 'dialog' }, h('svg', { viewBox: '0 0 24 24', 'aria-hidden': 'true' }, bubble), text, badge);
   const retry = h('button', {}, tryAgain);

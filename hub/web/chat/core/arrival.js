@@ -6,6 +6,7 @@ import { messageOf } from './timeline.js';
  * @typedef {import('./retry.js').Pending} Pending
  * @typedef {import('./timeline.js').Message} Message
  * @typedef {{ messages?: import('./timeline.js').Sent[], older?: string, incomplete?: boolean }} MessagePage
+ * @typedef {{ id: number, at_s: number, user_id: number, name: string, role: string, unavailable: boolean, text: string }} SiteMessage Of `sites.proto`.
  * @typedef {object} Search
  * @property {(before: string) => Promise<{ value: MessagePage | null, hubTime?: number }>} list It reads a page of the forum.
  * @property {(message: Message) => boolean} isOwn
@@ -19,6 +20,15 @@ const ROUNDING_MS = 2000;
 
 /** @param {string} words */
 const normalised = (words) => words.replace(/\r\n?/g, '\n').trim();
+
+/**
+ * Returns the messages of an inbox's conversation in the form in which a forum lists them.
+ * @param {SiteMessage[]} all
+ */
+export function asMessagePage(all) {
+  const messages = all.filter((one) => !one.unavailable).map((one) => ({ ...one, at: one.at_s, author: { id: one.user_id, name: one.name, role: one.role } }));
+  return { messages, incomplete: messages.length < all.length };
+}
 
 /**
  * Looks for a post among its author's messages since its first attempt.

@@ -110,6 +110,22 @@ export function setField(action, name, value) {
 }
 
 /**
+ * Returns what an action has to note at the first attempt that may arrive.
+ * @param {Pending} action
+ * @param {number} afterId This is the id of the author's newest message.
+ * @param {string} session
+ * @param {number} now
+ * @returns {Partial<Pending>}
+ */
+export const firstAttempt = ({ sid, fields }, afterId, session, now) => ({
+  triedAt: now,
+  afterId,
+  // With the id of a typing notice that is older than the previous post, this post would stand before it.
+  sid: Number(sid) < afterId ? '' : sid,
+  fields: [...new Map(fields).set('ses', session)],
+});
+
+/**
  * Returns the API's request for an action, or `null` for a private post that names no user.
  * @param {Pending} action
  * @returns {{ method: string, route: string, body?: Record<string, unknown> } | null}

@@ -30,6 +30,22 @@ export function decompose(whole) {
 }
 
 /**
+ * Returns the words for the message field when its recipient changes. Words that were typed for everybody go along to any recipient.
+ * Those that were typed for one recipient are put aside until that one is chosen again.
+ * @param {string} words
+ * @param {Record<string, string>} aside It is changed. Its keys are addresses, and the empty one stands for everybody.
+ * @param {string} from
+ * @param {string} to
+ */
+export function readdress(words, aside, from = '', to = '') {
+  const audience = words === aside[''] ? '' : from;
+  aside[audience] = words;
+  const next = [aside[to], to && !audience && words].filter(Boolean).join('\n');
+  delete aside[to];
+  return next;
+}
+
+/**
  * Estimated from the text, because measuring each message would lay out the list again.
  * @param {string} text
  */

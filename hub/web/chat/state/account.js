@@ -4,7 +4,8 @@ import { format, leavesOf } from '../core/format.js';
 import { cleanName, handleOf, isMadeUp } from '../core/people.js';
 import { Signal } from '../core/signal.js';
 import { adoptSession, get, identity, insistOnUser, keepVisitor, post, refusalOf, session, sessionChanged, sessionRefused, setSession, signedInSite } from './api.js';
-import { isSessionChanging, newSession, queueLogout, setCookie } from './departure.js';
+import { endPush, endSession, isSessionChanging, logoutKeys, newSession, setCookie, verdictOn } from './departure.js';
+import { foundDraft, withoutFound } from './drafts.js';
 import { feed, timeline } from './feed.js';
 import { later, listen, sleep } from './lifetime.js';
 import { field, page, text } from './page.js';
@@ -40,8 +41,6 @@ const CHECK_AGAIN_MS = 1000;
 const written = new Set();
 /** The name on the visitor's last message, with the mark that tells them from others of that name. */
 let shownName = '';
-/** The answer to a login was lost, and with it the session's new id. The guest is still there. */
-let isLoginLost = false;
 let requests = 0;
 let shownRequest = 0;
 
@@ -49,23 +48,6 @@ let shownRequest = 0;
 function rememberedUser() {
   const [known, user] = store.get('user') ?? [];
   return known === session() ? Number(user) : 0;
-}
-
-/**
- * Returns what the hub's answer means for this run.
- * @param {Standing} now
- * @returns {'stays' | 'changes' | 'leaves'} After a change, the same human is at the browser, for example a guest who has logged in.
- */
-function verdictOn(now) {
-  const before = account.standing;
-  const user = Number(now.user);
-  const isOther = Boolean(before?.user) && user !== before?.user;
-  // The website says who its user is, so their drafts stay when a session of single sign-on ends.
-  const hasEnded = now.ended && !signedInSite() && !isLoginLost && Boolean(before?.user || rememberedUser());
-  if (hasEnded || (before?.email && (isOther || !now.email))) {
-    return 'leaves';
-  }
-  return isOther || (before && !before.email && now.email) ? 'changes' : 'stays';
 }
 
 /** @param {Standing} now */
@@ -79,6 +61,7 @@ function take(now) {
   if (!account.standing || user !== account.user || store.get('user')?.[0] !== session()) {
     store.set('user', user || store.get('user') ? [session(), user || null] : null);
   }
+  logoutKeys.set(session(), now.logout_key);
   account.standing = now;
   account.user = user;
   insistOnUser(user);
@@ -191,14 +174,19 @@ export const account = {
     return !account.wrote(message) && (message.isPrivate || isMentioned(message) || Boolean(original && account.wrote(original)));
   },
 
+  /** Asks the hub for the site's status, and who the visitor is. Resolves with whether this run knows the visitor now. */
+  refresh() {
+    site.refresh();
+    return account.identify();
+  },
+
   /**
-   * Asks the hub who the visitor is. Resolves with whether this run knows that now.
+   * Asks only who the visitor is.
    * @returns {Promise<boolean>}
    */
-  async refresh() {
+  async identify() {
     const request = ++requests;
     const asked = session();
-    site.refresh();
     const { value } = await get('session', identity());
     if (!value || typeof value !== 'object') {
       return false;
@@ -211,7 +199,9 @@ export const account = {
     if (request < shownRequest) {
       return true;
     }
-    const verdict = verdictOn(value);
+    // The website says who its user is, so their drafts stay when a session of single sign-on ends.
+    const hasEnded = value.ended && !signedInSite() && (account.standing?.user || rememberedUser());
+    const verdict = verdictOn(value, account.standing, hasEnded ? asked : '');
     if (verdict === 'stays') {
       shownRequest = request;
       take(value);
@@ -261,9 +251,12 @@ export const account = {
   async logIn(address, password, leavesGuest) {
     const guestName = leavesGuest ? '' : account.name;
     const answer = leavesGuest === undefined ? '' : `${Number(leavesGuest)}`;
+    store.set('unanswered-login', leavesGuest ? null : session());
     const { code, error } = await account.confirm([['email-opt', address], ['pd', password], ['leave_guest', answer], ['your-name-opt', guestName]]);
+    if (code) {
+      store.set('unanswered-login', null);
+    }
     if (!['LOGGED_IN', 'NEW_USER'].includes(code)) {
-      isLoginLost = !code && !leavesGuest;
       return error;
     }
     const isNewAccount = code === 'NEW_USER';
@@ -277,24 +270,34 @@ export const account = {
   },
 
   /**
+   * Goes on as the guest to whom a mail was sent, and forgets another guest who has used this browser. Resolves with why that was not possible.
+   * @param {() => import('./drafts.js').Draft | null} currentDraft
+   */
+  async resume(currentDraft) {
+    const { user, name, standing } = account;
+    const hasFormerGuest = (user || name || foundDraft()) && !standing?.email && !page.subject;
+    const error = await site.resume();
+    if (!error && hasFormerGuest && (await get('session', identity())).value?.user !== user) {
+      person.leave({ said: '', brought: { draft: withoutFound(currentDraft()), waiting: [] } }, session());
+    }
+    return error;
+  },
+
+  /**
    * Logs this browser out at once. The hub hears of it as soon as it can.
    * @param {import('./person.js').Handover} handover
    */
   logOut(handover) {
-    const key = account.standing?.logout_key;
-    queueLogout(key ? { key } : { ses: session() });
+    endSession(session());
+    if (!page.subject) {
+      endPush();
+    }
     person.leave(handover);
   },
 };
 
 feed.changed.on(() => { shownName = timeline.messages.findLast(account.wrote)?.author.shown ?? ''; });
 sessionRefused.on(account.refresh);
-sessionChanged.on(() => {
-  if (account.standing) {
-    // That key ends only the session's former id.
-    account.standing.logout_key = '';
-    account.refresh();
-  }
-});
+sessionChanged.on(() => account.standing && account.refresh());
 // Another page of this browser has written for the first time, or logged in.
 listen(window, 'storage', ({ key }) => key === 'loop-chat/user' && store.get('user')?.[0] === session() && account.refresh());

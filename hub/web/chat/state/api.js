@@ -310,6 +310,12 @@ export function refusalOf(answer) {
   return outageOf(answer) === 'deserted' ? text('deserted') : answer.sentence || text(answer.status ? 'unserved' : 'offline');
 }
 
+/**
+ * Returns why a picture is given up. The sentences about an outage would say that it waits.
+ * @param {Omit<Answer, 'value'>} answer
+ */
+export const uploadRefusalOf = (answer) => (answer.sentence && outageOf(answer) !== 'deserted' ? refusalOf(answer) : text('picture-lost'));
+
 if (isVisitorKept) {
   keepStored();
 }

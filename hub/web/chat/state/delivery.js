@@ -83,7 +83,7 @@ export function explain(action, answer) {
  */
 export async function lookUp(post) {
   // The post may have made the visitor a user.
-  if (!await account.refresh() || !await site.refresh()) {
+  if (!await account.identify() || !await site.refresh()) {
     return 'unanswered';
   }
   const list = async (/** @type {string} */ before) => {

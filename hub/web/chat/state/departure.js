@@ -6,6 +6,7 @@ import { store, storeOf, uniqueNumber, windowStore } from './store.js';
 
 /**
  * @typedef {{ key: string } | { ses: string }} Logout These fields of `logout.php` name a session. A key can do nothing but end it.
+ * @typedef {{ user: number | null, email: string | boolean }} Identity Only somebody who is logged in has an address.
  */
 
 const COOKIE_SECONDS = 3 * 365 * 86_400;
@@ -65,11 +66,28 @@ export function forgetInForums(subject, site = '') {
  */
 export function forgetOrdinaryPerson(session) {
   forgetInForums('');
-  ['account', 'user', 'name'].forEach((name) => store.set(name, null));
+  ['account', 'user', 'name', 'unanswered-login'].forEach((name) => store.set(name, null));
   ['your_name', 'email', 'phone', 'PHPSESSID'].forEach((name) => setCookie(name, ''));
   setCookie('ses', session);
   store.set('session', session);
   store.set('left', uniqueNumber());
+}
+
+/**
+ * Returns what the hub's answer about the session means for a run.
+ * @param {Identity} now
+ * @param {Identity | null} before
+ * @param {string} [endedSession] This is the session's id, if it has ended.
+ * @returns {'stays' | 'changes' | 'leaves'} After a change, the same human is at the browser, for example a guest who has logged in.
+ */
+export function verdictOn(now, before, endedSession) {
+  const isOther = before?.user && now.user !== before.user;
+  // A login ends the guest's session. If its answer is lost, the new id is lost too, but the guest is still there.
+  const hasLeft = endedSession && endedSession !== store.get('unanswered-login');
+  if (hasLeft || (before?.email && (isOther || !now.email))) {
+    return 'leaves';
+  }
+  return isOther || (before && !before.email && now.email) ? 'changes' : 'stays';
 }
 
 const logoutNames = () => store.names(/^logout\//);
@@ -82,6 +100,34 @@ export const waitingLogouts = () => logoutNames().map((name) => /** @type {Logou
  * @param {Logout} logout
  */
 export const queueLogout = (logout) => store.set(`logout/${uniqueNumber()}`, logout);
+
+/** @type {Map<string, string | undefined>} A key ends only the id of the session for which the hub has made it. */
+export const logoutKeys = new Map();
+
+/**
+ * Queues a session's logout. The browser keeps the session's id only if it has no key for it.
+ * @param {string} ses
+ */
+export function endSession(ses) {
+  const key = logoutKeys.get(ses);
+  queueLogout(key ? { key } : { ses });
+}
+
+/** Ends the subscriptions to Web Push that `sites/push.js` has made, and removes their notifications and notes. This needs no hub. */
+export async function endPush() {
+  try {
+    for (const registration of await window.navigator.serviceWorker.getRegistrations()) {
+      // Behind a proxy, the website's own service worker has the same origin.
+      if (registration.active?.scriptURL.endsWith('/sites-worker.js')) {
+        (await registration.getNotifications()).forEach((shown) => shown.close());
+        await registration.unregister();
+      }
+    }
+    await window.caches.delete('loop-push');
+  } catch {
+    // A browser that keeps no data for this page has no subscription.
+  }
+}
 
 /** Sends the stored logouts, and resolves when a hub has answered each. */
 export async function sendLogouts() {

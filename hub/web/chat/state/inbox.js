@@ -2,12 +2,12 @@
 //
 // The inbox describes it on the frame's element. Only a page of the same origin can do that, so no link decides whom the team writes to.
 
+import { asMessagePage } from '../core/arrival.js';
 import { write } from './api.js';
 import { personStore } from './storage.js';
 
 /**
  * @typedef {import('./api.js').Answer} Answer
- * @typedef {{ id: number, at_s: number, user_id: number, name: string, role: string, unavailable: boolean, text: string }} SiteMessage Of `sites.proto`.
  * @typedef {object} Handover The inbox and the chat put these on the frame's element for one another.
  * @property {import('../core/retry.js').Envelope} [envelope]
  * @property {string[]} [pictures] The inbox has brought these from another hub.
@@ -36,7 +36,7 @@ let newest = /** @type {Promise<unknown>} */ (Promise.resolve());
 
 /** @returns {Promise<Answer>} */
 async function listAll() {
-  /** @type {SiteMessage[]} */
+  /** @type {import('../core/arrival.js').SiteMessage[]} */
   const all = [];
   for (let offset = 0; ; offset += 100) {
     const answer = await write('POST', 'site', { action: { show_conversation: { id: inbox.conversation, offset } } });
@@ -45,8 +45,7 @@ async function listAll() {
     }
     all.push(...answer.value.messages);
     if (!answer.value.more) {
-      const messages = all.filter((one) => !one.unavailable).map((one) => ({ ...one, at: one.at_s, author: { id: one.user_id, name: one.name, role: one.role } }));
-      return { ...answer, value: { messages, incomplete: messages.length < all.length, cursor: '' } };
+      return { ...answer, value: { ...asMessagePage(all), cursor: '' } };
     }
   }
 }

@@ -2,7 +2,7 @@
 //
 // An action is repeated while the hub is busy or away. One that is refused stays with the reason, and does not hold up the next.
 
-import { isDoubtful, isRetryable, isUnwritten, nextPause, restore, setField } from '../core/retry.js';
+import { firstAttempt, isDoubtful, isRetryable, isUnwritten, nextPause, restore, setField } from '../core/retry.js';
 import { Signal } from '../core/signal.js';
 import { account } from './account.js';
 import { isAfterUpgrade, session, signedInSite } from './api.js';
@@ -17,6 +17,7 @@ import { site } from './site.js';
 import { personStore } from './storage.js';
 import { uniqueNumber } from './store.js';
 import { stream } from './stream.js';
+import { inTurn } from './turns.js';
 import { typing } from './typing.js';
 
 /**
@@ -47,6 +48,12 @@ const nameOf = (action) => `waiting/${action.number}`;
 
 /** @param {Pending} action */
 const store = (action) => personStore.set(nameOf(action), { envelope: ownFrame?.envelope, ...action });
+
+/** @returns {Pending[]} */
+const storedActions = () => personStore.names(/^waiting\/\d+$/).flatMap((name) => personStore.get(name) ?? []);
+
+/** @param {Pending} action */
+const isUnknown = ({ number }) => !actions.some((action) => action.number === number);
 
 /**
  * Changes an action. One that another page has sent or discarded is not stored again.
@@ -106,13 +113,11 @@ function noteAttempt(action) {
     return;
   }
   const afterId = Math.max(personStore.get('sent'), timeline.messages.findLast(account.wrote)?.id ?? 0);
-  // With the id of a typing notice that is older than the previous post, this post would stand before it.
-  if (Number(action.sid) < afterId) {
-    typing.withdraw(Number(action.sid));
-    action.sid = '';
+  const { sid } = action;
+  update(action, { ...firstAttempt(action, afterId, session(), Date.now()), heldBefore: site.isKnown ? site.status.held : undefined });
+  if (sid !== action.sid) {
+    typing.withdraw(Number(sid));
   }
-  setField(action, 'ses', session());
-  update(action, { triedAt: Date.now(), afterId, heldBefore: site.isKnown ? site.status.held : undefined });
 }
 
 /**
@@ -219,7 +224,7 @@ async function flush() {
   timer = 0;
   for (let action = nextOpen(); action && !timer; action = nextOpen()) {
     inFlight = { action, isPushed: false };
-    await advance(action);
+    await inTurn(action, () => advance(action));
     inFlight = null;
     outbox.changed.emit();
   }
@@ -228,6 +233,9 @@ async function flush() {
 
 /** @param {Omit<Pending, 'writtenAt'>} action */
 function append(action) {
+  // Another page's earlier change of the same message would undo this one, so this page sends that first.
+  const earlier = storedActions().filter((one) => one.change && one.change.id === action.change?.id && !one.refusal && isUnknown(one));
+  actions.push(...restore(earlier, [], Date.now()));
   // Stored actions are ordered by this time, so no two may have the same.
   const writtenAt = Math.max(Date.now(), (actions.at(-1)?.writtenAt || 0) + 1);
   const pending = { ...action, writtenAt, user: account.standing?.user ?? 0 };
@@ -299,9 +307,9 @@ export const outbox = {
 
   /** @param {Pending[]} brought The page of another hub has sent these along. */
   start(brought) {
-    const stored = personStore.names(/^waiting\/\d+$/).flatMap((name) => personStore.get(name) ?? []);
+    const stored = storedActions();
     actions = restore(stored, brought, Date.now());
-    stored.filter(({ number }) => !actions.some((action) => action.number === number)).forEach(outbox.discard);
+    stored.filter(isUnknown).forEach(outbox.discard);
     actions.forEach(store);
     flush();
   },

@@ -13,7 +13,7 @@ import { store } from './store.js';
  * @property {boolean} [isInSettings] It does so in the settings, which stay open.
  * @property {string} [newAddress] A login has just opened an account with this address.
  * @property {string} [mistyped] The person has logged out of that account, to correct this address.
- * @property {import('./failover.js').Unsent | null} [brought] The page of another hub has sent this along.
+ * @property {import('./failover.js').Unsent | null} [brought] This was not sent yet, on another hub's page or in the previous run.
  * @property {File[]} [files] These pictures were on their way.
  * @property {string} [guestName] The person had this name before they logged in.
  * @property {string} [subject] This and the next two continue a session of single sign-on.

@@ -3,7 +3,7 @@
 import { inspect, scaleOf, TAKEN } from '../core/image.js';
 import { isRetryable, nextPause } from '../core/retry.js';
 import { Signal } from '../core/signal.js';
-import { answerOf, refusalOf, session } from '../state/api.js';
+import { answerOf, session, uploadRefusalOf } from '../state/api.js';
 import { connection } from '../state/connection.js';
 import { later, lifetime, withinRun } from '../state/lifetime.js';
 import { onThisHub, text } from '../state/page.js';
@@ -117,7 +117,8 @@ function toJpeg(image, widthMax, quality) {
 function sendLater(upload, answer) {
   upload.pauseMs = nextPause(upload.pauseMs, answer?.waitSeconds ?? 0);
   upload.timer = later(send, upload.pauseMs, upload);
-  show(upload, h('span', { className: 'waits' }, text(answer?.reason === 'NO_STORAGE' ? 'unstored' : 'picture-waits')));
+  const whenAnswered = answer?.reason === 'NO_STORAGE' ? 'unstored' : 'waiting';
+  show(upload, h('span', { className: 'waits' }, text(answer ? whenAnswered : 'picture-waits')));
   connection.failed.emit();
 }
 
@@ -136,7 +137,7 @@ function send(upload) {
     } else if (isRetryable(answer.status) && answer.waitSeconds > 0 && answer.waitSeconds <= SOON_SECONDS) {
       sendLater(upload, answer);
     } else {
-      fail(upload, refusalOf(answer));
+      fail(upload, uploadRefusalOf(answer));
     }
   };
   request.open('POST', 'api/v1/images');

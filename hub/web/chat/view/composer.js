@@ -3,7 +3,7 @@
 // All of that is kept as a draft, so that what was meant for one person is not sent to all after a reload.
 
 import { handleOf } from '../core/people.js';
-import { compose, decompose, lengthOf } from '../core/text.js';
+import { compose, decompose, lengthOf, readdress } from '../core/text.js';
 import { account } from '../state/account.js';
 import { loadDraft, saveDraft } from '../state/drafts.js';
 import { timeline } from '../state/feed.js';
@@ -30,6 +30,8 @@ import { closeSuggestions, suggestionKey } from './suggestions.js';
 /** From so many characters before the limit on, they are counted. */
 const FEW_LEFT = 60;
 const RESTED_MS = 300;
+/** @type {Draft} */
+const EMPTY = { text: '', whisperTo: null, pictures: [] };
 
 const entry = inputById('message');
 const send = inputById('send');
@@ -44,6 +46,8 @@ let whisperTo = null;
 let replyTo = null;
 /** @type {Editing | null} */
 let editing = null;
+/** @type {NonNullable<Draft['aside']>} */
+let aside = {};
 /** Enter was pressed while a picture was on its way. */
 let isQueued = false;
 /** Until single sign-on has answered, a message would be sent as somebody else. */
@@ -65,8 +69,9 @@ const isInCodeBlock = () => /^```/m.test(entry.value) && entry.value.split('```'
 /** @returns {Draft | null} */
 function draft() {
   const pictures = attachments.urls();
-  const own = entry.value || whisperTo || replyTo || pictures.length ? { text: entry.value, whisperTo, pictures, replyTo } : null;
-  return editing ? { text: '', whisperTo: null, pictures: [], ...editing.draft, edit: { message: editing.message, text: entry.value, pictures } } : own;
+  const isBegun = entry.value || whisperTo || replyTo || pictures.length || Object.values(aside).some(Boolean);
+  const own = isBegun ? { text: entry.value, whisperTo, pictures, replyTo, aside: { ...aside } } : null;
+  return editing ? { ...EMPTY, ...editing.draft, edit: { message: editing.message, text: entry.value, pictures } } : own;
 }
 
 function rested() {
@@ -111,7 +116,7 @@ function showContext() {
 
 /** @param {Draft | null} kept */
 function show(kept) {
-  const { edit: begun, ...waiting } = kept ?? { text: '', whisperTo: null, pictures: [] };
+  const { edit: begun, ...waiting } = kept ?? EMPTY;
   entry.value = (begun ?? waiting).text;
   [whisperTo, replyTo] = begun ? [null, null] : [waiting.whisperTo, waiting.replyTo];
   [editing, isQueued] = [begun ? { message: begun.message, draft: waiting } : null, false];
@@ -146,9 +151,22 @@ function commit() {
     const fields = formFields({ typing: 'off', msg_id: number, message: words(), ...reply, ...answer });
     outbox.add({ number, sid, words: words(), isPrivate: Boolean(whisperTo), recipient: whisperTo?.name, fields });
     say(notice, '');
-    show({ text: '', whisperTo, pictures: [] });
+    // Words that were begun for everybody have gone with this message.
+    delete aside[''];
+    show({ ...EMPTY, whisperTo });
     saveDraft(draft());
     catchUp();
+  }
+}
+
+/** @param {Draft['whisperTo']} recipient */
+function changeRecipient(recipient) {
+  const next = readdress(words(), aside, whisperTo?.address, recipient?.address);
+  // Others must not learn of a private message by a reply to it.
+  replyTo = replyTo?.isPrivate ? null : replyTo;
+  if (whisperTo || next !== words()) {
+    say(notice, attachments.isBusy() ? text('picture-lost') : '', true);
+    show({ ...decompose(next), whisperTo: recipient, replyTo });
   }
 }
 
@@ -175,6 +193,7 @@ export const composer = {
     const stored = loadDraft();
     // The page comes with its field disabled, because text that is typed before this script has arrived could not be kept or sent.
     entry.disabled = false;
+    aside = { ...(brought ?? stored)?.aside };
     show(brought ?? stored);
   },
 
@@ -196,10 +215,12 @@ export const composer = {
       cancel();
     }
     typing.pause();
-    // Others must not learn of a private message by a reply to it.
-    replyTo = replyTo?.isPrivate && recipient?.address !== whisperTo?.address ? null : replyTo;
     // At a desk and in an inbox, all of the team read every message.
-    whisperTo = site.isAtDesk() || inbox.conversation ? null : recipient;
+    const next = site.isAtDesk() || inbox.conversation ? null : recipient;
+    if (next?.address !== whisperTo?.address) {
+      changeRecipient(next);
+    }
+    whisperTo = next;
     showContext();
     composer.save();
     entry.focus();
@@ -222,7 +243,7 @@ export const composer = {
       return;
     }
     typing.pause();
-    show({ text: '', whisperTo: null, pictures: [], ...draft(), edit: { message: { id: message.id, at: message.at }, ...decompose(message.text) } });
+    show({ ...EMPTY, ...draft(), edit: { message: { id: message.id, at: message.at }, ...decompose(message.text) } });
     entry.focus();
     entry.setSelectionRange(entry.value.length, entry.value.length);
   },

@@ -9,6 +9,7 @@ import { dropSecrets, form, page, text } from '../state/page.js';
 import { person } from '../state/person.js';
 import { site } from '../state/site.js';
 import { personStore } from '../state/storage.js';
+import { composer } from './composer.js';
 import { button, byId, h, say } from './dom.js';
 import { scroll } from './scroll.js';
 
@@ -54,7 +55,7 @@ async function offerResume() {
     isSettled = true;
     offer.show(false);
   };
-  const resume = button('', () => offer.take(site.resume), text('resume-confirm'));
+  const resume = button('', () => offer.take(() => account.resume(composer.draft)), text('resume-confirm'));
   const offer = notice('resume', text('resume-offer'), [resume, button('link', settle, text('close'))]);
 
   // A message that is sent before the answer would be a new guest's.

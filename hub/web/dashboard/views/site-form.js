@@ -1,6 +1,6 @@
 // Creates a site, and shows its owner's password or link, and its snippet.
 import { h, inputById } from '../../chat/view/dom.js';
-import { order } from '../api.js';
+import { orderSite } from '../api.js';
 import { remember } from '../memory.js';
 import { changed, publicUrl } from '../state.js';
 import { copyField, externalLink, onSubmit, showResult } from '../widgets.js';
@@ -44,7 +44,7 @@ onSubmit('site-form', async (form) => {
   const owner = inputById('site-owner').value.trim();
   const website = inputById('site-origin').value.trim();
   /** @type {{ site: Site, password: string | null, link: string | null }} */
-  const { site, password, link } = await order('api/site', {
+  const { site, password, link } = await orderSite({
     name: inputById('site-name').value.trim(),
     owner,
     origin: website,

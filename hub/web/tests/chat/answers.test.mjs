@@ -4,6 +4,7 @@ import test from 'node:test';
 import { advance, hub, problem, storage } from './browser.mjs';
 
 const { describe, outbox } = await import('../../sites/outbox.js');
+const { audienceOf } = await import('../../sites/messages.js');
 const { person } = await import('../../sites/person.js');
 
 const HOUR_MS = 3_600_000;
@@ -110,4 +111,9 @@ test('an answer that nobody would read stays in view, and one that meets a chang
   serve(() => ({}));
   assert.deepEqual(await sentWithin(60_000), [41]);
   assert.deepEqual(refusals(), ['This person cannot be written to privately.']);
+});
+
+test('a private message that waits for a moderator names its recipient', () => {
+  const items = [{ private: true, recipient: 'Ben' }, { private: true, recipient: '' }, { private: false, recipient: '' }];
+  assert.deepEqual(items.map((item) => audienceOf(item).replace(/\p{Bidi_Control}/gu, '')), ['Private, only for Ben', 'Private, only for the team', '']);
 });

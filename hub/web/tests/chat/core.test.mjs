@@ -3,7 +3,7 @@ import test from 'node:test';
 import { inspect, scaleOf } from '../../chat/core/image.js';
 import { cleanName, completions, displayName, initialsOf } from '../../chat/core/people.js';
 import { mayDouble, requestOf, restore } from '../../chat/core/retry.js';
-import { compose, csvLine, decompose, isLong, lengthOf } from '../../chat/core/text.js';
+import { compose, csvLine, decompose, isLong, lengthOf, readdress } from '../../chat/core/text.js';
 import { continues, END, messageOf, START, Timeline } from '../../chat/core/timeline.js';
 import { chooseRows } from '../../chat/core/windowing.js';
 import { sent } from './browser.mjs';
@@ -108,4 +108,20 @@ test('rows are chosen around the reader in slices, beside both ends and those in
     const short = chooseRows(messages.slice(0, length), { centre: 0, reach: 100, rendered: new Set(), kept: new Set() });
     assert.deepEqual(short, { indexes: range(0, length - 1), isComplete: true });
   }
+});
+
+test('words that were typed for one recipient reach no other, and come back with that one', () => {
+  const aside = {};
+  // Each step has the words in the field, the old and the new recipient, and the words afterwards.
+  const steps = [
+    ['hello', '', 'ben', 'hello'],
+    ['hello', 'ben', '', 'hello'],
+    ['hello', '', 'ben', 'hello'],
+    ['hello, secret', 'ben', 'cleo', ''],
+    ['for Cleo', 'cleo', '', 'hello'],
+    ['', '', 'ben', 'hello, secret'],
+    ['hello, secret', 'ben', '', ''],
+    ['new', '', 'cleo', 'for Cleo\nnew'],
+  ];
+  assert.deepEqual(steps.map(([words, from, to]) => readdress(words, aside, from, to)), steps.map((step) => step[3]));
 });

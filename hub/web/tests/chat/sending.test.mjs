@@ -10,7 +10,7 @@ const tried = message('11', '', { ses: 'first', message: 'a\r\nb', your_name: 'C
 storage['loop-chat/f/waiting/11'] = JSON.stringify({ ...tried, writtenAt: 1, triedAt: Date.now() - 1000, refusal: '' });
 storage['loop-chat/f/draft'] = JSON.stringify({ text: 'kept', whisperTo: null, pictures: [] });
 
-const { get, session } = await import('../../chat/state/api.js');
+const { get, session, uploadRefusalOf } = await import('../../chat/state/api.js');
 const { account } = await import('../../chat/state/account.js');
 const { outbox } = await import('../../chat/state/outbox.js');
 const { onThisHub } = await import('../../chat/state/page.js');
@@ -183,4 +183,9 @@ test('an uploaded picture is loaded from the hub of the page, and from nowhere e
   for (const address of ['http://other/images/im/upl1.jpg', 'http://other//evil.example/images/im/upl1.jpg']) {
     assert.equal(onThisHub(address).host, 'hub');
   }
+});
+
+test('a picture that is given up is not said to wait', () => {
+  const refusals = [{ status: 502, sentence: '' }, { status: 503, sentence: 'No peer.', reason: 'NO_PEER' }, { status: 413, sentence: 'Too large.' }];
+  assert.deepEqual(refusals.map(uploadRefusalOf), ['A picture was not sent. Add it again.', 'A picture was not sent. Add it again.', 'Too large.']);
 });

@@ -240,3 +240,84 @@ test('the page forgets whoever leaves, and drops nothing that they did', async (
 for (const [name, bug] of Object.entries(BUGS)) {
   test(`the walks notice that ${name}`, () => assert.rejects(walkAll(bug), assert.AssertionError));
 }
+
+/** Resolves with a walk whose guest has a name, a message and a draft. */
+async function guestWithDraft() {
+  const walk = new Walk(FIRST_SEED, compiler());
+  await walk.clock.advance(1000);
+  walk.run.account.setName(walk.person.marks[0]);
+  walk.submit({ number: '1', sid: '', words: 'hello', isPrivate: false, fields: [['message', 'hello']] });
+  walk.run.saveDraft({ text: walk.marked('draft') });
+  await walk.clock.advance(NOTICED_MS);
+  return walk;
+}
+
+/** Opens another tab, and waits until it knows its person. */
+async function secondTab({ browser, clock }) {
+  const tab = browser.open();
+  await clock.advance(1000);
+  return tab;
+}
+
+test('the link in a mail forgets the previous guest, and keeps what its own guest has typed', async () => {
+  for (const isOwnLink of [true, false]) {
+    const walk = await guestWithDraft();
+    const tab = await secondTab(walk);
+    const { account, page, draft, whileSessionChanges } = tab.run;
+    page.resumeToken = isOwnLink ? account.user : 777;
+    whileSessionChanges(() => account.resume(() => ({ text: `${draft.text}Yes please`, whisperTo: null })));
+    await walk.clock.advance(NOTICED_MS);
+    assert.equal(JSON.stringify([walk.browser.storage, [...walk.browser.cookies]]).includes(walk.person.marks[0]), isOwnLink);
+    assert.equal(tab.run.person.handover.brought?.draft.text, isOwnLink ? undefined : 'Yes please');
+  }
+});
+
+test('no tab wipes the draft when the answer to a login is lost', async () => {
+  const walk = await guestWithDraft();
+  await secondTab(walk);
+  const { account, whileSessionChanges } = walk.run;
+  walk.hub.losesLogins = true;
+  whileSessionChanges(() => account.logIn('ann@example.org', 'a password', false));
+  await walk.clock.advance(10);
+  walk.tab.close();
+  await walk.clock.advance(60_000);
+  assert.match(walk.browser.tabs[0].run.draft?.text ?? '', /^draft/);
+});
+
+test('a logout without a hub ends Web Push, and leaves the website its own service worker', async () => {
+  const { browser, clock, hub, run } = await guestWithDraft();
+  for (const scriptURL of ['http://hub/sites-worker.js', 'http://hub/shop.js']) {
+    const worker = { active: { scriptURL }, getNotifications: async () => [], unregister: async () => browser.workers.delete(worker) };
+    browser.workers.add(worker);
+  }
+  browser.caches.add('loop-push');
+  hub.state = 'down';
+  run.account.logOut({});
+  await clock.advance(10);
+  assert.deepEqual([...browser.caches, ...[...browser.workers].map(({ active }) => active.scriptURL)], ['http://hub/shop.js']);
+});
+
+test('an edit that waits in one tab does not undo a later one of another tab', async () => {
+  const walk = await guestWithDraft();
+  const [{ id }] = walk.hub.messages;
+  const other = await secondTab(walk);
+  walk.hub.state = 'down';
+  walk.submit({ change: { id, text: 'earlier' } });
+  await walk.clock.advance(500);
+  walk.hub.state = 'up';
+  walk.tab = other;
+  walk.submit({ change: { id, text: 'later' } });
+  await walk.clock.advance(60_000);
+  assert.equal(walk.hub.messages[0].text, 'later');
+});
+
+test('an edit that is slow in one tab is not overtaken in another', async () => {
+  const walk = await guestWithDraft();
+  const [{ id }] = walk.hub.messages;
+  walk.hub.editDelays = [5000];
+  walk.submit({ change: { id, text: 'earlier' } });
+  walk.tab = await secondTab(walk);
+  walk.submit({ change: { id, text: 'later' } });
+  await walk.clock.advance(60_000);
+  assert.equal(walk.hub.messages[0].text, 'later');
+});

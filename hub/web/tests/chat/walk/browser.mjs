@@ -62,6 +62,7 @@ export class Clock {
 
 class Tab {
   isOpen = true;
+  closed = new Promise((resolve) => { this.onClose = resolve; });
   /** These are the exports of the current run's modules. */
   run = {};
 
@@ -75,6 +76,8 @@ class Tab {
       location: new URL('http://hub/search-secure.php?uniqueFeedbackId=f'),
       history: { replaceState() {} },
       localStorage: storage,
+      navigator: { locks: { request: (name, work) => browser.lock(this, name, work) }, serviceWorker: { getRegistrations: async () => [...browser.workers] } },
+      caches: { delete: async (name) => browser.caches.delete(name) },
       setTimeout: (action, ms) => clock.set(whileOpen(action), ms),
       crypto: { getRandomValues: (numbers) => numbers.map(() => browser.random() * 2 ** 32) },
     });
@@ -146,6 +149,7 @@ class Tab {
   close() {
     this.run.outbox.leave();
     this.isOpen = false;
+    this.onClose();
     this.browser.tabs = this.browser.tabs.filter((tab) => tab !== this);
   }
 }
@@ -154,6 +158,9 @@ export class Browser {
   storage = {};
   cookies = new Map();
   tabs = [];
+  workers = new Set();
+  caches = new Set();
+  #locks = new Map();
 
   /** `onRun` gets each run before it starts. */
   constructor({ clock, random, fetch, compile, onRun }) {
@@ -164,6 +171,13 @@ export class Browser {
     const tab = new Tab(this);
     this.tabs.push(tab);
     return tab;
+  }
+
+  /** Gives a Web Lock to one tab after another. A tab that is closed loses it. */
+  lock(tab, name, work) {
+    const done = Promise.resolve(this.#locks.get(name)).then(() => (tab.isOpen ? work() : new Promise(() => {})));
+    this.#locks.set(name, Promise.all([this.#locks.get(name), Promise.race([done, tab.closed])]));
+    return done;
   }
 
   /** Changes the storage, and tells the other tabs a moment later. */

@@ -16,6 +16,10 @@ export class Hub {
   sessions = new Map();
   /** By address, each has its `user` and the `guests` whom it has taken along. */
   accounts = new Map();
+  /** The answer to a login is lost, and with it the session's new id. */
+  losesLogins = false;
+  /** Each of the next edits takes so many milliseconds longer to arrive. */
+  editDelays = [];
   #receipts = new Map();
   #version = 0;
   #lastId = 0;
@@ -31,14 +35,13 @@ export class Hub {
     const fields = typeof body === 'string' ? JSON.parse(body) : Object.fromEntries(body ?? []);
     const request = { method, path: pathname.replace(/^\/(api\/v1\/)?/, ''), ...Object.fromEntries(searchParams), ...fields, ...Object.fromEntries(Array.isArray(headers) ? headers : Object.entries(headers ?? {})) };
 
-    await wait(REQUEST_MS);
+    await wait(REQUEST_MS + (method === 'PATCH' ? this.editDelays.shift() ?? 0 : 0));
     const { state } = this;
     const answer = { down: () => null, busy: () => refusal(503, 'OVERLOADED') }[state] ?? (() => this.#answer(request));
     const { status = 200, value = {}, session } = answer() ?? {};
     const date = new Date(this.clock.now).toUTCString();
     await wait(this.random() * 300);
-    // A lost answer to a login loses the session's new id, which is a case of its own.
-    if (state === 'down' || (state === 'lossy' && !session)) {
+    if (state === 'down' || (session ? this.losesLogins : state === 'lossy')) {
       throw new TypeError('The connection has failed.');
     }
     const given = { 'content-type': status < 300 ? 'application/json' : 'application/problem+json', 'date': date, 'loop-session': session };
@@ -98,6 +101,10 @@ export class Hub {
         Object.assign(session, { user: 0, hasEnded: true });
         return {};
       case 'site':
+        if (request.action.resume) {
+          // The token of a mail's link is its guest's id.
+          this.sessions.set(id, { user: Number(request.action.resume.token) });
+        }
         return { value: { status: {} } };
       case 'messages':
         return this.#list(request, session.user);
