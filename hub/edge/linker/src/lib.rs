@@ -34,7 +34,7 @@ pub fn link(modules: &[(&str, &str)], entries: &[&str]) -> String {
 ///
 /// A module does that with `import.meta.restart(kept)`. The new modules find that argument in `import.meta.kept`.
 pub fn link_restartable(modules: &[(&str, &str)], entries: &[&str]) -> String {
-    let script = link(modules, entries).replace("import.meta", "$meta");
+    let script = names::shorten_constants(&link(modules, entries)).replace("import.meta", "$meta");
     format!("(function $run($kept){{let $meta={{kept:$kept,restart:$run}};\n{script}}})();\n")
 }
 

@@ -22,6 +22,19 @@ enum Role {
 /// Shortens every name that `let` or `function` declares, unless it stands for a property too.
 pub fn shorten(script: &str) -> String {
     let tokens = with_roles(script);
+    let has_class = tokens.windows(2).any(|pair| pair[0].0 == "class" && pair[1].0 != ":");
+    assert!(!has_class, "a class's members cannot be told from variables");
+    rename(&tokens, |_| true)
+}
+
+/// Shortens only names such as `LIMIT_MS`. No global variable and no member of a class is named so, so this suits any script.
+pub fn shorten_constants(script: &str) -> String {
+    rename(&with_roles(script), |name| {
+        name.len() > 2 && name.chars().all(|c| c.is_ascii_uppercase() || c == '_')
+    })
+}
+
+fn rename(tokens: &[(&str, Role)], is_wanted: impl Fn(&str) -> bool) -> String {
     let having = |wanted| tokens.iter().filter(move |(_, role)| *role == wanted).map(|(word, _)| *word);
     let shorthands: HashSet<_> = having(Role::Shorthand).collect();
     let taken: HashSet<_> = tokens.iter().map(|(token, _)| *token).collect();
@@ -30,7 +43,7 @@ pub fn shorten(script: &str) -> String {
     let numbered = (0..).flat_map(|number: u32| letters().map(move |letter| format!("{letter}{number}")));
     let mut free = letters().map(String::from).chain(numbered).filter(|name| !taken.contains(name.as_str()));
     let mut short = HashMap::new();
-    for name in having(Role::Declaration).filter(|name| !shorthands.contains(name)) {
+    for name in having(Role::Declaration).filter(|name| is_wanted(name) && !shorthands.contains(name)) {
         short.entry(name).or_insert_with(|| free.next().expect("the numbers do not end"));
     }
 
@@ -57,7 +70,6 @@ fn with_roles(script: &str) -> Vec<(&str, Role)> {
             let begins_block = [")", "=>", "else", "try", "catch"].iter().any(|end| before.ends_with(end));
             brackets.push(token == "{" && !begins_block);
         }
-        assert!(token != "class" || script[at..].starts_with(':'), "a class's names cannot be shortened");
         let is_in_object = brackets.last() == Some(&true);
         let role =
             if token.starts_with(is_word) { role(before, &script[at..], is_in_object) } else { Role::Other };
@@ -100,5 +112,11 @@ mod tests {
         ] {
             assert_eq!(shorten(script), shortened);
         }
+    }
+
+    #[test]
+    fn constants_are_shortened_beside_classes() {
+        let script = "let MAX_MS=1;let one=JSON;class B{one(){x={MAX_MS:MAX_MS}}}";
+        assert_eq!(shorten_constants(script), "let a=1;let one=JSON;class B{one(){x={MAX_MS:a}}}");
     }
 }
