@@ -55,7 +55,6 @@ impl Contribution {
     }
 
     /// The limits of the disk that are in force: those with which the peer was started if it `runs`, and else the `configured` ones.
-    #[doc(hidden)]
     pub fn disk_limits(&self, runs: bool, configured: Limits) -> Limits {
         match self.max_disk_bytes.filter(|_| runs) {
             Some(disk_bytes) => Limits { disk_bytes, free_bytes: self.min_free_bytes, ..configured },
@@ -64,7 +63,6 @@ impl Contribution {
     }
 
     /// Returns the limit of images and files that is in force, by the same rule.
-    #[doc(hidden)]
     pub fn file_limit(&self, runs: bool, configured: u64) -> u64 {
         self.max_file_bytes.filter(|_| runs).unwrap_or(configured)
     }

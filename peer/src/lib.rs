@@ -12,7 +12,6 @@ pub mod identity;
 pub mod image;
 pub mod io;
 pub mod limits;
-#[doc(hidden)]
 pub mod message_keys;
 pub mod php_place;
 pub mod quiet_hours;
@@ -26,7 +25,6 @@ pub mod zone;
 
 pub mod backend;
 pub mod replica;
-#[doc(hidden)]
 pub mod saved_forums;
 mod session;
 pub mod signing_key;
@@ -34,7 +32,6 @@ pub mod signing_key;
 pub use doctor::examine;
 pub use error::PeerError;
 pub use run::run;
-#[doc(hidden)]
 pub use serve::serve_anchor;
 pub use serve::{serve, serve_until_damaged};
 pub use session::set_archive_aside;

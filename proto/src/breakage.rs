@@ -53,7 +53,6 @@ macro_rules! breakages {
 
         bug_enum! {
             /// Any bug that a simulation can switch on, including those that [`Breakage`] does not offer.
-            #[doc(hidden)]
             Bug { $($variant, $name, $about;)+ $($new_variant, $new_name, $new_about;)+ }
         }
 

@@ -21,7 +21,6 @@ pub const HOLDERS_MAX: usize = 3;
 /// Bytes of a hash.
 pub const HASH_BYTES: usize = 32;
 /// The id of a `RowsReply` that answers no request. Its `content` has the hashes of files that the peer has lost.
-#[doc(hidden)]
 pub const MISSING_FILES_ID: u64 = u64::MAX;
 /// Most hashes in one message that tells a peer what to keep. A peer that takes no pages can be counted on for no more.
 pub const KEPT_MAX: usize = FILES_MAX + 2 * UPLOADS_MAX;

@@ -31,11 +31,9 @@ pub const PROOF: &str = "loop-proof";
 pub const SITE: &str = "loop-site";
 
 /// The header of a work stream that identifies the peer's machine, as a decimal number.
-#[doc(hidden)]
 pub const MACHINE: &str = "loop-machine";
 
 /// A peer that has lost its database opens a work stream with this header, only to say so.
-#[doc(hidden)]
 pub const NO_DATABASE: &str = "loop-no-database";
 
 /// The header in which an operator addresses a forum by its key, in place of its name. Only the operators' port reads it.

@@ -21,14 +21,11 @@ pub const LOST_PASSWORD: &str = "lost";
 pub const VERIFIED_HEADER: &str = "loop-verified";
 
 /// The header by which a client says that it decrypts a forum's copy itself.
-#[doc(hidden)]
 pub const DECRYPTS_HEADER: &str = "loop-decrypts";
 /// A client that knows the server's former keys gives that header this value. Release 0.4.0 says `true`, and knows one key.
-#[doc(hidden)]
 pub const WITH_FORMER_KEYS: &str = "with-former-keys";
 
 /// With this header, a client asks the hub to correct a copy's subscribers and private texts instead of breaking the copy off.
-#[doc(hidden)]
 pub const CORRECT_HEADER: &str = "loop-correct";
 
 /// The size of the longest piece. It holds the largest encrypted row.

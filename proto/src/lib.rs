@@ -3,32 +3,27 @@
 //! Depends on nothing of ours. Never knows who sends a message or why.
 
 pub mod archive;
+pub mod backoff;
 pub mod bots;
 pub mod breakage;
-#[doc(hidden)]
 pub mod cluster_changes;
 pub mod content;
 #[cfg(feature = "grpc")]
 pub mod credentials;
 pub mod digest;
 pub mod disk_space;
-#[doc(hidden)]
 pub mod exposure;
-#[doc(hidden)]
 pub mod extension;
-#[doc(hidden)]
 pub mod folder_lock;
 pub mod hub_folder;
 pub mod ids;
 pub mod import_file;
 pub mod limits;
-#[doc(hidden)]
 pub mod overload;
 pub mod peer_downloads;
 pub mod php_params;
 pub mod pieces;
 pub mod plugins;
-#[doc(hidden)]
 pub mod problems;
 pub mod rate_limit;
 pub mod refusal;

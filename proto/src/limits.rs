@@ -21,5 +21,4 @@ pub const OPEN_TASKS_BYTES_MAX: usize = 256 << 20;
 pub const CHUNK_BYTES_MAX: usize = 256 << 10;
 
 /// A busy anchor waits until it has about so many records, and writes them in one transaction. Its cursor on disk lags by as many.
-#[doc(hidden)]
 pub const ANCHOR_LAG_RECORDS: u64 = 4096;

@@ -56,13 +56,11 @@ impl PeerDownload {
     }
 
     /// Whether it contains `loop-peer`.
-    #[doc(hidden)]
     pub fn has_peer(&self) -> bool {
         !self.kind.starts_with("deb-device")
     }
 
     /// Whether it contains `loop-device`.
-    #[doc(hidden)]
     pub fn has_device(&self) -> bool {
         self.kind.starts_with("deb-device") || self.kind.starts_with("tar")
     }

@@ -10,11 +10,9 @@ const ALPHABET: &[u8; 32] = b"0123456789abcdefghijklmnopqrstuv";
 pub const FRONT_PAGE_FORUM: &str = "front-page-of-this-server";
 
 /// The themes of a site's chat. The first is that of a site whose owner has chosen none.
-#[doc(hidden)]
 pub const THEMES: [&str; 4] = ["auto", "page", "light", "dark"];
 
 /// The corners in which a site's button can be. The first is that of a site whose owner has chosen none.
-#[doc(hidden)]
 pub const POSITIONS: [&str; 4] = ["bottom-right", "bottom-left", "top-right", "top-left"];
 
 /// What bans and settings apply to: a site, or one forum outside sites. Does not print, because a site's id begins its forums' names.
@@ -77,7 +75,6 @@ pub fn allows_origin(allowed: &[String], origin: &str) -> bool {
 /// Whether a page with this origin may embed a site's chat or connect to it.
 ///
 /// A listed `http` origin also allows its `https` form, because browsers read `frame-ancestors` that way.
-#[doc(hidden)]
 pub fn may_embed(origin: &str, is_listed: impl Fn(&str) -> bool) -> bool {
     is_listed(origin) || is_listed(&origin.replacen("https://", "http://", 1))
 }

@@ -69,7 +69,6 @@ impl UploadName {
     }
 
     /// Returns whether an AtomJump server has made this name. Then its user is that server's, and may be somebody else here.
-    #[doc(hidden)]
     pub const fn is_imported(self) -> bool {
         self.number <= IMPORTED_NUMBER_MAX
     }
@@ -125,7 +124,6 @@ impl UploadName {
 }
 
 /// Returns the path of a picture without what an old server had before it, such as `/loop-server`.
-#[doc(hidden)]
 pub fn without_mount(path: &str) -> Option<&str> {
     Some(&path[path.rfind(FOLDER)?..]).filter(|own| UploadName::of_path(own).is_some())
 }

@@ -10,7 +10,6 @@ use crate::v1::{
 pub const OF_JOIN_CODE: &str = "this join code ";
 
 /// A number with its noun, such as "1 forum" or "2 forums".
-#[doc(hidden)]
 pub fn counted(count: impl Display, noun: &str) -> String {
     let count = count.to_string();
     let ending = if count == "1" { "" } else { "s" };
@@ -87,7 +86,6 @@ impl JoinStage {
 
 impl ArchiveCondition {
     /// Returns the name that `hubctl archive status` and the dashboard use.
-    #[doc(hidden)]
     pub const fn word(self) -> &'static str {
         match self {
             Self::Unspecified => "unknown",
@@ -103,7 +101,6 @@ impl ArchiveCondition {
 
 impl JoinCodeState {
     /// Returns the name that `hubctl invite list` and the dashboard use.
-    #[doc(hidden)]
     pub const fn word(self) -> &'static str {
         match self {
             Self::Unspecified => "unknown",

@@ -113,7 +113,6 @@ const fn expected(breakage: Bug) -> (&'static str, &'static [&'static str]) {
 }
 
 /// The bugs that can be switched on. `LeadRestored` has no effect, and exists only because it was released.
-#[doc(hidden)]
 pub fn breakages() -> impl Iterator<Item = &'static Bug> {
     Bug::ALL.iter().filter(|breakage| **breakage != Bug::LeadRestored)
 }

@@ -120,7 +120,6 @@ impl Admin {
     }
 
     /// Returns a client that shows another token over the same connections.
-    #[doc(hidden)]
     #[must_use]
     pub fn showing(&self, token: Secret) -> Self {
         Self { token: Some(token), ..self.clone() }

@@ -48,7 +48,6 @@ impl Admin {
     }
 
     /// Those images of a backup's piece that the hubs would take; `None`: the hub is of a release that does not say.
-    #[doc(hidden)]
     pub async fn select_images(
         &self,
         piece: v1::ImportRequest,
@@ -58,20 +57,17 @@ impl Admin {
     }
 
     /// The key of private messages, or no bytes if the hubs have none. A new server first takes `adopt`, unless that is empty.
-    #[doc(hidden)]
     pub async fn exchange_message_key(&self, adopt: &[u8]) -> Result<Bytes, AdminError> {
         Ok(self.exchange(adopt, Vec::new()).await?.key)
     }
 
     /// Returns the key of private messages, and then its former keys. The list is empty if the hubs have none.
-    #[doc(hidden)]
     pub async fn message_keys(&self) -> Result<Vec<Bytes>, AdminError> {
         let v1::MessageKeyReply { key, former_keys } = self.exchange(&[], Vec::new()).await?;
         Ok([key].into_iter().chain(former_keys).filter(|key| !key.is_empty()).collect())
     }
 
     /// Offers a backup's newest key to a new server, which also decrypts with the `former` ones from then on.
-    #[doc(hidden)]
     pub async fn offer_message_keys(&self, newest: &[u8], former: Vec<Bytes>) -> Result<(), AdminError> {
         self.exchange(newest, former).await.map(drop)
     }
@@ -89,7 +85,6 @@ impl Admin {
     }
 
     /// Decrypts those messages in one page of a forum that a recovery or an import had no key for.
-    #[doc(hidden)]
     pub async fn decrypt_messages(
         &self,
         request: v1::DecryptRequest,

@@ -29,7 +29,6 @@ pub struct ForumCopy {
 }
 
 /// What a hub does to a peer's copy before it passes that on.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub enum CopyForm {
     /// The hub passes the peer's bytes on as they come, and needs no room for them. The caller decrypts them.
@@ -58,7 +57,6 @@ impl Admin {
     }
 
     /// The same, in the given form.
-    #[doc(hidden)]
     pub async fn open_copy(
         &self,
         forum_id: u32,

@@ -15,7 +15,6 @@ mod reach;
 mod rotation;
 
 pub use admin::Admin;
-#[doc(hidden)]
 pub use copies::CopyForm;
 pub use copies::ForumCopy;
 pub use error::{AdminError, Tried, usage_json};

@@ -16,7 +16,6 @@ const FOUND_WITHIN: Duration = Duration::from_secs(90);
 
 impl Admin {
     /// Returns the details of all forums, accounts and sites, or `None` if the hub is of a release that lists none.
-    #[doc(hidden)]
     pub async fn details(&self) -> Result<Option<v1::Details>, AdminError> {
         let mut all = v1::Details::default();
         let mut next = Some(v1::ListDetailsRequest::default());
@@ -36,14 +35,12 @@ impl Admin {
     }
 
     /// Hands over some details of a backup. `state` is that of its restore.
-    #[doc(hidden)]
     pub async fn restore_details(&self, details: v1::Details, state: Bytes) -> Result<(), AdminError> {
         let ask = |mut hub: Client, request| async move { if_known(hub.restore_details(request).await) };
         known(self.ask(v1::RestoreDetailsRequest { details: Some(details), state }, ask).await?).map(drop)
     }
 
     /// Returns the images that some messages of a forum show, and that the hubs do not have.
-    #[doc(hidden)]
     pub async fn find_images(&self, forum_id: u32, after: u32) -> Result<v1::FindImagesReply, AdminError> {
         let patient = self.waiting(self.within.saturating_add(FOUND_WITHIN));
         let ask = |mut hub: Client, request| async move { if_known(hub.find_images(request).await) };
@@ -51,7 +48,6 @@ impl Admin {
     }
 
     /// Makes uploaded files the images of those messages. Returns the images that the hubs have skipped.
-    #[doc(hidden)]
     pub async fn adopt_images(
         &self,
         images: Vec<v1::AdoptedImage>,
@@ -61,7 +57,6 @@ impl Admin {
     }
 
     /// Changes the settings that `change` has, and returns all settings of the site, or `None` if the hub does not know this request.
-    #[doc(hidden)]
     pub async fn settings(
         &self,
         site: &str,
@@ -72,7 +67,6 @@ impl Admin {
     }
 
     /// Says whether plugins may change texts. With `allow`, it changes that first.
-    #[doc(hidden)]
     pub async fn plugin_texts(&self, allow: Option<bool>) -> Result<v1::PluginTextsReply, AdminError> {
         let ask = |mut hub: Client, request| async move { if_known(hub.switch_plugin_texts(request).await) };
         known(self.ask(v1::PluginTextsRequest { allow }, ask).await?)

@@ -10,7 +10,6 @@ use super::{
 
 impl Admin {
     /// Returns the status with its problems as values. With `catch_up`, it shows every change that has been acknowledged.
-    #[doc(hidden)]
     pub async fn diagnose(&self, catch_up: bool) -> Result<v1::DiagnoseReply, AdminError> {
         let ask = |mut hub: Client, request| async move { if_known(hub.diagnose(request).await) };
         if let Some(reply) = self.ask(v1::DiagnoseRequest { catch_up }, ask).await? {
@@ -25,14 +24,12 @@ impl Admin {
     }
 
     /// Ends a problem of this kind, which the operator has decided to live with.
-    #[doc(hidden)]
     pub async fn accept_problem(&self, kind: &str) -> Result<(), AdminError> {
         let ask = |mut hub: Client, request| async move { if_known(hub.accept_problem(request).await) };
         known(self.ask(v1::AcceptProblemRequest { kind: kind.to_owned() }, ask).await?).map(drop)
     }
 
     /// Has every hub check and repair its own files. Hubs up to release 0.4.0 check none.
-    #[doc(hidden)]
     pub async fn check_hubs(&self) -> Result<v1::CheckHubsReply, AdminError> {
         let patient = self.waiting(self.within.saturating_add(HUB_FILES_CHECKED_WITHIN));
         let ask = |mut hub: Client, request| async move { if_known(hub.check_hubs(request).await) };

@@ -52,14 +52,12 @@ impl Admin {
     }
 
     /// Asks for the three answers with which the status begins. Hubs before 0.4.0 have none.
-    #[doc(hidden)]
     pub async fn overview(&self) -> Result<Option<v1::OverviewReply>, AdminError> {
         let ask = |mut hub: Client, request| async move { if_known(hub.overview(request).await) };
         self.ask(v1::OverviewRequest {}, ask).await
     }
 
     /// Makes a link that logs a browser in to the dashboard of the hub that answers.
-    #[doc(hidden)]
     pub async fn login_link(&self) -> Result<String, AdminError> {
         Ok(ask!(self, make_login_link, v1::LoginLinkRequest {})?.link)
     }
@@ -247,7 +245,6 @@ impl Admin {
     }
 
     /// Hands over messages that a recovery has lost.
-    #[doc(hidden)]
     pub async fn reclaim(&self, request: v1::ReclaimRequest) -> Result<v1::ImportReply, AdminError> {
         let patient = self.waiting(self.within.saturating_add(IMPORT_WITHIN));
         ask!(patient, reclaim, request)

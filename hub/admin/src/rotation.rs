@@ -11,7 +11,6 @@ use super::{
 
 impl Admin {
     /// Replaces the secrets in the state, or only says whom that would affect.
-    #[doc(hidden)]
     pub async fn rotate(
         &self,
         scope: v1::RotationScope,
@@ -22,7 +21,6 @@ impl Admin {
     }
 
     /// Returns what the hubs say about their secrets. With a new admin token, they also begin to replace them.
-    #[doc(hidden)]
     pub async fn hub_secrets(&self, new_token: Option<&Secret>) -> Result<Vec<v1::HubSecrets>, AdminError> {
         let admin_token = new_token.map_or("", Secret::expose).to_owned();
         let ask = |mut hub: Client, request| async move { if_known(hub.replace_hub_secrets(request).await) };

@@ -18,7 +18,6 @@ use crate::{
 };
 
 /// What exists at the end of a generation, and is not in it.
-#[doc(hidden)]
 #[derive(Default)]
 pub struct Lacking {
     /// The forums and files.
@@ -39,7 +38,6 @@ impl Lacking {
 
 impl Generation {
     /// Returns the state at the head's position, and what this generation lacks of it.
-    #[doc(hidden)]
     pub fn lacking(&self, cipher: &Cipher, folder: &Folder) -> Result<(HubState, Lacking), Error> {
         let mut last_changes = BTreeMap::new();
         let mut watch = |state: &HubState, index| {
@@ -56,7 +54,6 @@ impl Generation {
     }
 
     /// Whether it has an item, provided that the item existed at its end.
-    #[doc(hidden)]
     pub fn has(&self, item: Item) -> bool {
         match item {
             Item::Forum(forum) => self.covers(forum.get()),
@@ -65,7 +62,6 @@ impl Generation {
     }
 
     /// The pieces with an item's rows or bytes.
-    #[doc(hidden)]
     pub fn item_pieces(&self, item: Item) -> Vec<ContentHash> {
         pieces_of(match item {
             Item::Forum(forum) => self.rows.get(&forum.get()).and_then(|rows| rows.facts.as_ref()),
@@ -74,7 +70,6 @@ impl Generation {
     }
 
     /// Takes over bridged `items`. Their pieces must have been downloaded, and for a forum also those of the other copy's state.
-    #[doc(hidden)]
     pub fn borrow_from(&mut self, mut other: Self, items: &[Item], lacking: &mut Lacking) {
         let mut forums = BTreeMap::new();
         for item in items {

@@ -43,7 +43,6 @@ pub(crate) struct Lender {
 }
 
 /// Whether a recovery has kept all writes of the copy with this head.
-#[doc(hidden)]
 pub fn has_kept(recovery: &v1::Recovery, head: &v1::ArchiveHead) -> bool {
     let end = head.position.unwrap_or_default();
     // The repair of a damaged log notes no index.

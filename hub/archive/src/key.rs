@@ -53,7 +53,6 @@ pub enum KeyError {
     #[error("there are several recovery keys in it: give only one")]
     Ambiguous,
     /// It is an invitation.
-    #[doc(hidden)]
     #[error("this is a join code, and not the recovery key that `hubctl archive on` has printed")]
     JoinCode,
 }

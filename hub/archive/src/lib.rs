@@ -17,21 +17,17 @@ mod store;
 mod verify;
 
 pub use blob::BlobWriter;
-#[doc(hidden)]
 pub use borrowing::Lacking;
 pub use cipher::{Cipher, Piece};
 pub use error::Error;
 pub use generation::Generation;
-#[doc(hidden)]
 pub use generation::has_kept;
 pub use key::{KeyError, RecoveryKey};
 pub use rebuild::{Rebuilt, mark_of};
-#[doc(hidden)]
 pub use selection::Item;
 pub use selection::files_of;
 pub use store::{Folder, Store};
 pub use verify::{Verified, verify};
 
 /// A copy counts as current for so long after it last had every write. An election or a peer's restart takes less.
-#[doc(hidden)]
 pub const CURRENT_FOR: std::time::Duration = std::time::Duration::from_secs(15);

@@ -13,7 +13,6 @@ use crate::generation::Generation;
 const DATABASE_FACTOR: u64 = 3;
 
 /// Something that a copy may have or lack.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Item {
     /// The rows of a forum.

@@ -19,14 +19,12 @@ use crate::{
 
 impl Generation {
     /// The pieces that [`Self::replay_state`] reads.
-    #[doc(hidden)]
     pub fn state_pieces(&self) -> BTreeSet<ContentHash> {
         let entries = self.segments.iter().flat_map(|segment| pieces_of(segment.entries.as_ref()));
         entries.chain(pieces_of(self.base.snapshot.as_ref())).collect()
     }
 
     /// Returns the state at the head's position.
-    #[doc(hidden)]
     pub fn replay_state(&self, cipher: &Cipher, folder: &Folder) -> Result<HubState, Error> {
         self.replay(cipher, folder, &mut |_, _| {}, &mut |_| Ok(()))
     }

@@ -42,7 +42,6 @@ impl Door {
     }
 
     /// The same for somebody who may be banned, now or while they are connected.
-    #[doc(hidden)]
     pub async fn answer_unless_banned(
         &self,
         request: Request<Incoming>,

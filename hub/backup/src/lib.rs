@@ -5,8 +5,6 @@
 //!
 //! The crate is internal: `hubctl`, `loop-hub` and `loop-migrate` use it.
 
-#![doc(hidden)]
-
 mod check;
 mod daily;
 mod decrypt;

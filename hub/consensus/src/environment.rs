@@ -29,7 +29,6 @@ type OpenDir = dyn Fn(&Path) -> io::Result<Arc<dyn Dir>> + Send + Sync;
 pub type FreeBytes = dyn Fn(&Path) -> io::Result<u64> + Send + Sync;
 
 /// One measurement of the memory of the process.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub struct MemoryUse {
     /// The resident memory that no file backs.
@@ -41,7 +40,6 @@ pub struct MemoryUse {
 }
 
 /// Measures the memory of the process.
-#[doc(hidden)]
 pub type MemoryMeter = dyn Fn() -> Option<MemoryUse> + Send + Sync;
 
 /// What the outside supplies. Cheap to clone.
@@ -97,33 +95,28 @@ impl Environment {
     }
 
     /// Makes the hub keep to its memory budget, as `measure` sees it. This is only for a hub that has its process to itself.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_memory_meter(self, measure: Arc<MemoryMeter>) -> Self {
         Self { memory_meter: Some(measure), ..self }
     }
 
     /// Lets the hub replace its secrets.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_secrets(self, secrets: OwnSecrets) -> Self {
         Self { secrets: Some(Arc::new(secrets)), ..self }
     }
 
     /// Returns the hub's secrets, if it can replace them.
-    #[doc(hidden)]
     pub fn secrets(&self) -> Option<Arc<OwnSecrets>> {
         self.secrets.clone()
     }
 
     /// Returns what the hub notifies once its ports are open.
-    #[doc(hidden)]
     pub fn listening(&self) -> Arc<Notify> {
         self.listening.clone()
     }
 
     /// Returns what measures the hub's memory, if the hub keeps to its budget.
-    #[doc(hidden)]
     pub fn memory_meter(&self) -> Option<Arc<MemoryMeter>> {
         self.memory_meter.clone()
     }

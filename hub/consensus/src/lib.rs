@@ -3,12 +3,10 @@
 //! Knows nothing of peers or browsers. Other wings read and propose through [`log::AgreedLog`].
 
 pub mod config;
-#[doc(hidden)]
 pub mod duties;
 pub mod environment;
 pub mod group;
 pub mod log;
 pub mod membership;
 pub mod raft;
-#[doc(hidden)]
 pub mod rotation;

@@ -59,7 +59,6 @@ pub trait Registry: Send + Sync {
     fn admit<'a>(&'a self, device: DeviceId, code: &'a str) -> BoxFuture<'a, Result<(), &'static str>>;
 
     /// Stores those of the hubs' own bans again that a restore has lost. The error is for people.
-    #[doc(hidden)]
     fn recall_bans(&self, _bans: Vec<ProvenBan>) -> BoxFuture<'_, Result<(), &'static str>> {
         Box::pin(async { Ok(()) })
     }
@@ -139,21 +138,18 @@ impl Door {
     }
 
     /// Counts there what is refused because a directory or its relay is full.
-    #[doc(hidden)]
     pub fn count_in(&self, refusals: &Refusals) {
         self.links.count_in(refusals);
         self.circle.count_in(refusals);
     }
 
     /// The papers of both directories, as [`Self::restore_papers`] reads them after a restart.
-    #[doc(hidden)]
     pub fn papers_to_store(&self) -> Vec<u8> {
         serde_json::to_vec(&(self.links.to_stored(), self.circle.to_stored()))
             .expect("texts and numbers can be written")
     }
 
     /// Lists stored papers as those of offline devices. Call it before any device connects.
-    #[doc(hidden)]
     pub fn restore_papers(&self, stored: &[u8]) -> std::io::Result<()> {
         let (open, circle) = serde_json::from_slice(stored)?;
         self.links.restore(open);
@@ -162,7 +158,6 @@ impl Door {
     }
 
     /// Resolves when a directory has changed since the last call. Only one task may wait for that.
-    #[doc(hidden)]
     pub async fn changed(&self) {
         tokio::select! {
             biased;

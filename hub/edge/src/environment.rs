@@ -12,7 +12,6 @@ pub trait Environment: Send + Sync + 'static {
     fn unix_seconds(&self) -> u64;
 
     /// Returns where the edge counts what it refuses for lack of resources.
-    #[doc(hidden)]
     fn refusals(&self) -> Refusals {
         Refusals::default()
     }

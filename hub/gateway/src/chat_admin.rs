@@ -34,7 +34,6 @@ pub trait ChatAdmin: Send + Sync {
         deadline: Instant,
     ) -> BoxFuture<'_, Result<v1::SiteReply, SiteError>>;
     /// Changes the settings that the request has, with an operator's rights, and returns all settings of its site.
-    #[doc(hidden)]
     fn settings(
         &self,
         _request: v1::UpdateSettingsRequest,
@@ -60,13 +59,11 @@ pub trait ChatAdmin: Send + Sync {
     ) -> BoxFuture<'_, Result<v1::SiteReply, SiteError>>;
 
     /// Hands a test mail to the mail server. An error is a sentence for the operator.
-    #[doc(hidden)]
     fn send_test_mail(&self, _address: String) -> BoxFuture<'_, Result<(), String>> {
         Box::pin(async { Err("this hub sends no mail".to_owned()) })
     }
 
     /// Returns whether the hub's package has brought a peer program for the invitation page.
-    #[doc(hidden)]
     fn has_bundled_peer(&self) -> bool {
         false
     }

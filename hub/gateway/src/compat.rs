@@ -33,7 +33,6 @@ impl ClientCall {
     }
 
     /// Notes those facts about a client for which a call has no fields.
-    #[doc(hidden)]
     pub fn note(&mut self, client: &Client) {
         self.note_client(client.foreign_origin.as_deref(), client.session_kind == SessionKind::Unnamed);
         if client.session_kind == SessionKind::Weak {
@@ -42,7 +41,6 @@ impl ClientCall {
     }
 
     /// Returns the client, with the facts that were noted.
-    #[doc(hidden)]
     pub fn client(&self) -> Client {
         let session_kind = match (self.is_sessionless(), self.has_weak_session()) {
             (true, _) => SessionKind::Unnamed,
@@ -53,7 +51,6 @@ impl ClientCall {
     }
 
     /// Returns the post or the deletion that the call asks for, if it is complete.
-    #[doc(hidden)]
     pub fn to_write(&self) -> Option<Write> {
         Write::decode(self, self.client(), Action::decode(self)?)
     }

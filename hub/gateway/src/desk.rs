@@ -22,7 +22,6 @@ pub trait Desk: Send + Sync + 'static {
     fn admits(&self, request: &Parts) -> Result<(), NoOperator>;
 
     /// Returns the service behind the overview and the checklist. Implementations for earlier releases have none.
-    #[doc(hidden)]
     fn setup(&self) -> Option<&dyn Setup> {
         None
     }

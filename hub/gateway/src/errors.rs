@@ -48,7 +48,6 @@ pub enum CallError {
 
 impl CallError {
     /// Hubs of an early release would cut this message.
-    #[doc(hidden)]
     pub const TOO_LONG_UNTIL_UPGRADE: Self = Self::NotNow(
         "a message and its author's name can have 507 characters until all hubs of this server have been upgraded",
     );
@@ -57,7 +56,6 @@ impl CallError {
     pub const NO_STORAGE: Self = Self::NotNow("this server cannot store this at the moment; try again later");
 
     /// Returns one word for programs, as `forum.proto` lists them.
-    #[doc(hidden)]
     pub fn reason(&self) -> &'static str {
         match self {
             Self::Overloaded => "OVERLOADED",
@@ -143,7 +141,6 @@ pub enum UploadError {
 
 impl UploadError {
     /// The picture is good, but every peer that could take it is full.
-    #[doc(hidden)]
     pub const NO_ROOM: Self = Self::Unserved(CallError::NotNow(
         "No machine that is connected has room for pictures at the moment: try again later.",
     ));

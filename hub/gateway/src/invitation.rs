@@ -15,7 +15,6 @@ pub struct Invitation {
     /// Whether its machines get nothing but the encrypted archive.
     pub is_archive_only: bool,
     /// The notice of what volunteers can read. It is empty in an invitation for a device.
-    #[doc(hidden)]
     pub volunteers_read: String,
     /// Where peers dial the hubs, with commas between the addresses.
     pub hubs: String,

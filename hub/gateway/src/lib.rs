@@ -11,9 +11,7 @@ mod form;
 mod invitation;
 mod messages;
 mod refusal;
-#[doc(hidden)]
 pub mod setup;
-#[doc(hidden)]
 pub mod write;
 
 use std::{net::IpAddr, time::Duration};
@@ -190,7 +188,6 @@ pub trait Gateway: Send + Sync + 'static {
 
     /// Commits a write that has come by a PHP route. `call` only says how the forum is shown afterwards.
     /// The edge calls this method, and its default serves implementations that know only [`Self::write`].
-    #[doc(hidden)]
     fn submit_and_show(
         &self,
         write: Write,
@@ -291,7 +288,6 @@ pub trait Gateway: Send + Sync + 'static {
     fn health(&self) -> v1::HealthReport;
 
     /// Returns the same report, and its problems as values.
-    #[doc(hidden)]
     fn diagnose(&self) -> (v1::HealthReport, v1::Diagnosis) {
         let report = self.health();
         let diagnosis = v1::Diagnosis::of_sentences(&report);
@@ -309,13 +305,11 @@ pub trait Gateway: Send + Sync + 'static {
     }
 
     /// Whether this server has replaced a lost one, which may have had another address.
-    #[doc(hidden)]
     fn is_recovered(&self) -> bool {
         false
     }
 
     /// Whether this server has an image. Unlike [`Self::published`], this does not count as a read of it.
-    #[doc(hidden)]
     fn has_image(&self, _path: &str) -> bool {
         false
     }
@@ -331,7 +325,6 @@ pub trait Gateway: Send + Sync + 'static {
     }
 
     /// Returns the private content that this server's volunteers can read.
-    #[doc(hidden)]
     fn exposure(&self) -> Exposure {
         Exposure::UNKNOWN
     }
@@ -342,7 +335,6 @@ pub trait Gateway: Send + Sync + 'static {
     }
 
     /// The same for the code of an invitation to the circle of devices.
-    #[doc(hidden)]
     fn device_invitation(
         &self,
         _code: String,
@@ -362,7 +354,6 @@ pub type Followed = BoxStream<'static, Result<v1::WatchEvent, ForumError>>;
 pub trait Forums: Send + Sync + 'static {
     /// Commits a write, and says what has become of it.
     /// The edge calls this method for each kind of write, and its default serves implementations that know only the others.
-    #[doc(hidden)]
     fn submit(&self, write: Write, within: Duration) -> BoxFuture<'_, Result<Sent, MessageError>> {
         Box::pin(write.submit_as_call(self, within))
     }
@@ -532,7 +523,6 @@ pub trait Forums: Send + Sync + 'static {
     }
 
     /// Changes the settings that `change` has in the site that `call` names, and returns all of them. An empty change only reads.
-    #[doc(hidden)]
     fn settings(
         &self,
         _call: SiteCall,
@@ -543,13 +533,11 @@ pub trait Forums: Send + Sync + 'static {
     }
 
     /// Returns the look of the chat of a forum with this name, or `None` if it has the built-in one.
-    #[doc(hidden)]
     fn appearance(&self, _name: &[u8], _with_logo: bool) -> Option<v1::Appearance> {
         None
     }
 
     /// Returns whether a request is served although others could guess its session's id.
-    #[doc(hidden)]
     fn allows_weak_session(&self, _call: &SiteCall) -> bool {
         true
     }

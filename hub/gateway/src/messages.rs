@@ -35,7 +35,6 @@ pub enum MessageError {
     #[error(transparent)]
     Forum(#[from] ForumError),
     /// The message cannot take an edit or a reaction.
-    #[doc(hidden)]
     #[error(transparent)]
     Revision(RevisionError),
 }
@@ -66,13 +65,11 @@ pub enum Sent {
     /// It is a typing notice that nobody is shown.
     Ignored,
     /// The write was no post, and is committed.
-    #[doc(hidden)]
     Done,
 }
 
 impl Sent {
     /// Returns the message's id, for interfaces that report every other outcome as an error.
-    #[doc(hidden)]
     pub fn published(self) -> Result<MessageId, ForumError> {
         match self {
             Self::Published(id) => Ok(id),

@@ -66,13 +66,11 @@ impl AccessRefusal {
     }
 
     /// Returns a refusal that has this reason.
-    #[doc(hidden)]
     pub fn of_reason(reason: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|refusal| refusal.reason() == reason)
     }
 
     /// Returns its status in HTTP and in gRPC. A reused key is a mistake in the request, and not a lack of rights.
-    #[doc(hidden)]
     pub const fn statuses(self) -> (StatusCode, Code) {
         match self {
             Self::KeyReused => (StatusCode::UNPROCESSABLE_ENTITY, Code::InvalidArgument),

@@ -218,7 +218,6 @@ impl LocalCluster {
     }
 
     /// Returns the number of the hub at this place, which counts from 0.
-    #[doc(hidden)]
     pub fn hub_id(&self, at: usize) -> u64 {
         self.layout.id(at)
     }

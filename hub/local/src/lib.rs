@@ -24,7 +24,6 @@ mod trouble;
 
 pub use cluster::{LocalCluster, Member, Who};
 pub use config::{LocalConfig, Port};
-#[doc(hidden)]
 pub use database::LocalDatabase;
 pub use error::LocalError;
 pub use format::needs_migration;

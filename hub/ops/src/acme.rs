@@ -141,7 +141,6 @@ impl Renewal {
     }
 
     /// Does the same as a duty of the hub.
-    #[doc(hidden)]
     pub fn run_as_duty(self, log: AgreedLog, raft: HubRaftNode) -> BoxFuture<'static, ()> {
         Box::pin(
             async move { duties::run(&CERTIFICATE, &log, &raft, &|| Box::new(Attempts::new(&self))).await },

@@ -186,7 +186,6 @@ impl Projection {
     }
 
     /// Returns whether the database also writes the rows to its binary log, because its user may not prevent that.
-    #[doc(hidden)]
     pub fn fills_binary_log(&self) -> bool {
         self.status.fills_binary_log()
     }

@@ -28,7 +28,6 @@ pub trait Admission: Send + Sync {
 }
 
 /// Each call returns the sites in which somebody may have lost access since the last call. `None` stands for all sites.
-#[doc(hidden)]
 pub type ChangedSites = Box<dyn FnMut() -> Option<BTreeSet<Scope>> + Send>;
 
 /// The rules of sites for their clients. `origin` is that of a client's page; programs have none.
@@ -46,7 +45,6 @@ pub trait SiteRules: Send + Sync {
     ) -> BoxFuture<'a, Result<(u32, String), Refusal>>;
 
     /// The user who has signed on with this `sub` in their token.
-    #[doc(hidden)]
     fn user_of(&self, _site: Scope, _sub: &str) -> Option<u32> {
         None
     }
@@ -55,13 +53,11 @@ pub trait SiteRules: Send + Sync {
     fn may_stay(&self, site: Scope, user: u32, origin: Option<&str>) -> Result<(), Refusal>;
 
     /// Returns a number that changes when tokens which were valid for a site may no longer be.
-    #[doc(hidden)]
     fn key_stamp(&self, _site: Scope) -> u64 {
         0
     }
 
     /// Begins to follow the changes that can make [`Self::may_stay`] refuse somebody.
-    #[doc(hidden)]
     fn follow_changes(&self) -> ChangedSites {
         Box::new(|| None)
     }

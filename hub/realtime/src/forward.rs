@@ -22,7 +22,6 @@ pub trait Forward: Send + Sync + 'static {
     }
 
     /// Whether there is a way to a hub, however much waits for it.
-    #[doc(hidden)]
     fn is_linked(&self, _hub: u64) -> bool {
         false
     }

@@ -65,7 +65,6 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 const COUNT: Duration = Duration::from_secs(1);
 
 /// A list of connected users, which hubs share with one another. No user of one roster can see or name a user of the other.
-#[doc(hidden)]
 #[derive(Clone, Copy)]
 pub enum Roster {
     /// The users outside sites, who choose their own names.
@@ -172,7 +171,6 @@ impl Realtime {
     }
 
     /// Counts what this gateway refuses for lack of resources there. Only the first call has an effect.
-    #[doc(hidden)]
     pub fn count_refusals_in(&self, refusals: Refusals) {
         let _ = self.refusals.set(refusals);
     }
@@ -419,7 +417,6 @@ impl Realtime {
     // What other hubs say, and are told.
 
     /// Notes who is connected to another hub. Returns `false` if an update was missed, so that hub must send its whole list.
-    #[doc(hidden)]
     pub fn roster_from_hub(&self, roster: Roster, hub: u64, news: v1::RealtimeUsers) -> bool {
         let mut state = self.state.lock();
         // The keys of a site's users contain its id, which must not be logged.
@@ -457,13 +454,11 @@ impl Realtime {
     }
 
     /// Follows the version of this gateway's own users.
-    #[doc(hidden)]
     pub fn follow_roster(&self, roster: Roster) -> watch::Receiver<u64> {
         self.signals(roster).version.subscribe()
     }
 
     /// Returns the updates for a hub that knows version `since`, or the whole list, and the version that they lead to.
-    #[doc(hidden)]
     pub fn roster_news(&self, roster: Roster, since: Option<u64>) -> (Vec<v1::RealtimeUsers>, u64) {
         let mut state = self.state.lock();
         let users = state.roster(roster);

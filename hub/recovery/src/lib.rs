@@ -7,8 +7,6 @@
 //! temporary hub and the rescue port as callbacks. A running hub also uses [`site_notes`], [`rebuild`] and [`losses`] for its anchor,
 //! and [`log_check`] for its log.
 
-#![doc(hidden)]
-
 pub mod advice;
 mod checklist;
 mod commands;

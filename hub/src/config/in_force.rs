@@ -81,7 +81,6 @@ impl HubConfig {
     }
 
     /// Returns the same as [`Self::to_options`], and the options that [`Options`] lacks.
-    #[doc(hidden)]
     pub fn to_all_options(&self) -> AllOptions {
         let added = AddedOptions {
             serve: self.serve_choice(),

@@ -47,7 +47,6 @@ impl MemoryBudget {
     }
 
     /// Returns what measures the memory of this process.
-    #[doc(hidden)]
     pub fn meter() -> Arc<MemoryMeter> {
         let measurements = AtomicU64::new(0);
         let limit = AtomicU64::new(memory_limit());
@@ -63,7 +62,6 @@ impl MemoryBudget {
     }
 
     /// Lets the budget grow with the limit of the process, up to `--memory-mib` if that is set.
-    #[doc(hidden)]
     #[must_use]
     pub fn growing_to(self, asked_mib: Option<u64>) -> Self {
         Self { ceiling_mib: asked_mib.unwrap_or(u64::MAX), ..self }

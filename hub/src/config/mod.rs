@@ -45,7 +45,6 @@ pub use loop_hub_chat::config::{
 };
 pub use loop_hub_consensus::config::{HubAddrs, has_addrs};
 pub use loop_hub_ops::acme::AcmeConfig;
-#[doc(hidden)]
 pub use loop_hub_options::all_options::{AllOptions, Serve};
 pub use loop_hub_projection::config::{ProjectionConfig, ProjectionEngine};
 pub use memory::{MemoryBudget, memory_limit};
@@ -309,7 +308,6 @@ impl TryFrom<Options> for HubConfig {
 
 impl HubConfig {
     /// Validates all options, including those that [`Options`] lacks.
-    #[doc(hidden)]
     pub fn from_all_options(mut all: AllOptions) -> Result<Self, ConfigError> {
         let typed = all.released.clone();
         all.released = presets::expand(all.released)?;

@@ -15,7 +15,6 @@ use loop_hub_recovery::{advice, names_loss, repair, replay};
 
 use crate::config::HubConfig;
 pub use guards::{Lock, check_finished, check_has_log};
-#[doc(hidden)]
 pub use loop_hub_recovery::Outside;
 pub use request::{Recovered, Request};
 
@@ -30,7 +29,6 @@ pub fn recover(config: &HubConfig, request: &Request, program: &Path, _lock: &Lo
 }
 
 /// Recovers the server from its archive, and returns the report. Simulations call this with their own `outside`.
-#[doc(hidden)]
 pub fn replay_archive(
     config: &HubConfig,
     request: &Request,

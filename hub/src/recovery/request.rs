@@ -17,7 +17,6 @@ pub struct Request {
     pub wait_s: Option<u64>,
     /// With --key-file: the copy to recover if the peers' archives have diverged, or if one was passed over. A run without this option names them
     #[arg(long, value_name = "NAME", requires = "key_file")]
-    #[doc(hidden)]
     pub history: Option<String>,
     /// The backup that supplies what cannot be read: a folder, or the tar file from the dashboard [default: the hub's newest intact daily backup]
     #[arg(long, value_name = "DIR")]

@@ -231,7 +231,6 @@ pub trait Backend: Send + Sync + 'static {
     fn disk_bytes(&self) -> u64;
 
     /// The forums whose passwords may have changed after a record, or `None` if this backend keeps no notes of that.
-    #[doc(hidden)]
     fn passwords_changed_after(&self, _record: u64) -> Result<Option<Vec<u32>>, BackendError> {
         Ok(None)
     }
@@ -246,11 +245,9 @@ pub trait Backend: Send + Sync + 'static {
 
     /// Names the recovery that has lost the last records applied here. The next directory that is installed undoes their changes of
     /// older messages, in the transaction that moves the cursor.
-    #[doc(hidden)]
     fn set_recovery(&self, _recovery: Option<v1::Recovery>) {}
 
     /// Fails if the database's file was deleted or replaced while it was open. May wait for the disk.
-    #[doc(hidden)]
     fn check_disk(&self) -> Result<(), BackendError> {
         Ok(())
     }
@@ -326,7 +323,6 @@ pub trait Backend: Send + Sync + 'static {
     }
 
     /// Takes the text that plugins have made of the message of the task that was just executed, if they have changed it.
-    #[doc(hidden)]
     fn take_plugin_text(&self, _forum: ForumId) -> Option<String> {
         None
     }

@@ -24,7 +24,6 @@ const NO_ADDRESS: &str = "0.0.0.0";
 pub(crate) const BEFORE_AUTHOR: &str = "<a href='#' onclick='whisper(\"";
 
 /// Returns whether [`message`] would change a row. An encrypted row is left alone, because it would no longer decrypt.
-#[doc(hidden)]
 pub fn would_change(row: &v1::MessageStored) -> bool {
     if is_encrypted(row) {
         return false;

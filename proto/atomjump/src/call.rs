@@ -68,7 +68,6 @@ impl Call {
     }
 
     /// Replaces the ids that the log is expected to give, so that a write can be drafted again without being decoded again.
-    #[doc(hidden)]
     pub fn set_given(&mut self, given: Given) {
         self.message_id = given.message_id;
         self.open_message = given.open_message;
@@ -85,7 +84,6 @@ impl Call {
     }
 
     /// Says whether the forum has an owner with an account. Only the hubs know that.
-    #[doc(hidden)]
     pub fn set_has_owner(&mut self, has_owner: bool) {
         self.has_owner = has_owner;
     }

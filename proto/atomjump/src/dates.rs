@@ -14,7 +14,6 @@ pub fn parts(unix_s: u64) -> [u64; 6] {
 }
 
 /// Formats Unix milliseconds for operators, as `YYYY-MM-DD HH:MM:SS UTC`.
-#[doc(hidden)]
 pub fn utc(unix_ms: u64) -> String {
     sql(unix_ms / 1000) + " UTC"
 }

@@ -104,7 +104,6 @@ pub fn draft(call: &Call, writer: &Writer, rows: &DraftRows<'_>) -> Result<v1::D
 /// Drafts a post that no peer may execute. So it also drafts a refusal, and does without the row of a typing notice.
 ///
 /// `forum` takes the place of the window's row. If it `lacks_older_names`, only the window decides the mark behind the author's name.
-#[doc(hidden)]
 pub fn draft_private(
     call: &Call,
     writer: &Writer,

@@ -89,19 +89,16 @@ impl MessageKey {
     }
 
     /// Returns this key and its former ones, each by itself.
-    #[doc(hidden)]
     pub fn all(&self) -> Vec<Self> {
         [Self::new(self.0.secret)].into_iter().chain(self.former().iter().cloned()).collect()
     }
 
     /// Returns the former keys, the newest first.
-    #[doc(hidden)]
     pub fn former(&self) -> &[Self] {
         &self.0.former
     }
 
     /// Returns this key with more former ones. It leaves out a key whose id is taken, because envelopes could not name that.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_former(&self, keys: impl IntoIterator<Item = Self>) -> Self {
         let mut all = self.all();
@@ -114,13 +111,11 @@ impl MessageKey {
     }
 
     /// Returns the key, of this and its former ones, that has the same id as `other`.
-    #[doc(hidden)]
     pub fn namesake(&self, other: &Self) -> Option<&Self> {
         self.with_id(&other.0.id)
     }
 
     /// Returns the key, of this and its former ones, that an encrypted row names.
-    #[doc(hidden)]
     pub fn of_row(&self, row: &v1::MessageStored) -> Option<&Self> {
         self.with_id(parse_envelope(row)?.0)
     }
@@ -209,7 +204,6 @@ pub fn has_recipient(row: &v1::MessageStored) -> bool {
 }
 
 /// Returns whether a row has neither text nor markup. It stands in for an unfinished message, and hubs do not encrypt it.
-#[doc(hidden)]
 pub fn is_blank(row: &v1::MessageStored) -> bool {
     row.text.is_empty() && row.html.is_empty()
 }

@@ -60,7 +60,6 @@ pub fn redated(mut row: v1::MessageStored, shouted_at_s: u64) -> v1::MessageStor
 }
 
 /// Returns how large this unencrypted row may be.
-#[doc(hidden)]
 pub fn plain_bytes_max(row: &v1::MessageStored) -> usize {
     if row.html.contains(BEFORE_CIPHERTEXT) { PLACEHOLDER_BYTES_MAX } else { ROW_BYTES_MAX }
 }
@@ -138,7 +137,6 @@ pub fn forum(row: v1::ForumStored) -> v1::ForumStored {
 /// Clears the columns of a dump's row that tell a volunteer more than a new row would.
 ///
 /// [`Renumbering::row`] has already dealt with addresses, locations, e-mail addresses, phones, balances and passwords.
-#[doc(hidden)]
 pub fn as_new_rows_are(row: &mut Kind) {
     match row {
         // A download works it out from the text.
@@ -154,7 +152,6 @@ pub fn as_new_rows_are(row: &mut Kind) {
 }
 
 /// Clears the sentiment of a message that not every visitor may read, because encryption does not cover that column.
-#[doc(hidden)]
 pub fn drop_private_sentiment(row: &mut Kind, is_forum_open: bool) {
     if let Kind::MessageStored(message) = row
         && !(is_forum_open && message.whisper_to_address.is_empty())

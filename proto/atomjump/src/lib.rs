@@ -5,7 +5,6 @@
 //! kept, who holds a forum, or how bytes travel.
 
 mod annotations;
-#[doc(hidden)]
 pub mod anonymize;
 mod call;
 mod completion;
@@ -13,7 +12,6 @@ mod conform;
 pub mod dates;
 mod drafting;
 mod email;
-#[doc(hidden)]
 pub mod encryption;
 mod endpoints;
 pub mod escape;
@@ -33,7 +31,6 @@ pub mod new_rows;
 pub mod normalize;
 mod peano;
 mod pictures;
-#[doc(hidden)]
 pub mod plugin_markup;
 mod render;
 mod request;
@@ -43,7 +40,6 @@ mod session;
 mod shown;
 mod text;
 pub mod traces;
-#[doc(hidden)]
 pub mod unreadable;
 mod view;
 mod whole;
@@ -89,9 +85,7 @@ pub use pictures::{end_with_pictures, name_pictures};
 pub use render::{messages_shown, render, render_plain};
 pub use request::{fake_ip, is_read_of_writes, is_robot, language_of, message_id, records, words_of};
 pub use restored::restored;
-#[doc(hidden)]
 pub use revision::is_edited;
-#[doc(hidden)]
 pub use revision::with_plugin_text;
 pub use revision::{Reviser, Revision, RevisionError};
 pub use session::{Role, Session};

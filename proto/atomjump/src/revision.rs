@@ -101,7 +101,6 @@ fn fits(row: &v1::MessageStored) -> bool {
 }
 
 /// Returns the new message of `call` with the text that plugins have made of it, unless nobody could have posted that text.
-#[doc(hidden)]
 pub fn with_plugin_text(call: &Call, row: &v1::MessageStored, text: &str) -> Option<v1::MessageStored> {
     let can_be_posted = text::is_visible(text) && !text.contains('\0') && check_message(text).is_ok();
     (can_be_posted && said::is_said(row)).then(|| retyped(&call.request, row, text, false)).filter(fits)

@@ -22,13 +22,11 @@ pub fn decrypt(key: &[u8; 32], nonce: &[u8; 24], sealed: &[u8]) -> Option<Vec<u8
 }
 
 /// Encrypts a text, and binds it to associated data, which the result does not contain.
-#[doc(hidden)]
 pub fn encrypt_with_aad(key: &[u8; 32], nonce: &[u8; 24], text: &[u8], aad: &[u8]) -> Option<Vec<u8>> {
     XChaCha20Poly1305::new(key.into()).encrypt(nonce.into(), Payload { msg: text, aad }).ok()
 }
 
 /// Decrypts such a text. Returns `None` if any argument differs from those of the encryption.
-#[doc(hidden)]
 pub fn decrypt_with_aad(key: &[u8; 32], nonce: &[u8; 24], ciphertext: &[u8], aad: &[u8]) -> Option<Vec<u8>> {
     XChaCha20Poly1305::new(key.into()).decrypt(nonce.into(), Payload { msg: ciphertext, aad }).ok()
 }
@@ -36,7 +34,6 @@ pub fn decrypt_with_aad(key: &[u8; 32], nonce: &[u8; 24], ciphertext: &[u8], aad
 /// Returns the length to which a text is padded. It keeps five significant bits, which costs a long text at most a sixteenth.
 ///
 /// All hubs must make the same ciphertext of a message, so this rule cannot change.
-#[doc(hidden)]
 pub fn padded_length(length: usize) -> usize {
     length.next_multiple_of((length.next_power_of_two() / 32).max(BLOCK_BYTES))
 }

@@ -31,13 +31,11 @@ pub struct Join {
     /// The code of its invitation. Another group's hub could pass a nonce on to get a proof, but it never gets this.
     pub code: String,
     /// The bans that it knows of, for hubs that were restored from an older backup.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub bans: Vec<ProvenBan>,
 }
 
 /// A ban as a member hands it back to the hubs.
-#[doc(hidden)]
 #[derive(Clone, Copy, Serialize, Deserialize)]
 pub struct ProvenBan {
     /// The banned device.
@@ -58,7 +56,6 @@ impl Join {
     }
 
     /// Adds the newest bans among these standings.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_bans(mut self, standings: &BTreeMap<DeviceId, Standing>) -> Self {
         for (device, standing) in standings {
@@ -82,7 +79,6 @@ pub struct Standing {
     /// When that was decided; 0: never.
     pub ban_changed_at_ms: u64,
     /// A code by which hubs recognise a member's ban as their own. No other member can make it.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ban_proof: Option<[u8; 16]>,
 }

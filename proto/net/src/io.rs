@@ -125,7 +125,6 @@ impl Io {
     }
 
     /// Makes connections to other people's web servers try this proxy first.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_outgoing_proxy(self, proxy: OutgoingProxy) -> Self {
         Self { outgoing_proxy: Some(Arc::new(proxy)), ..self }
@@ -136,13 +135,11 @@ impl Io {
     }
 
     /// Returns the counts of what this machine has refused for lack of resources.
-    #[doc(hidden)]
     pub const fn refusals(&self) -> &Refusals {
         &self.refusals
     }
 
     /// Returns the id that all processes on this machine share, if it is known.
-    #[doc(hidden)]
     pub const fn machine(&self) -> Option<u64> {
         self.machine
     }
@@ -189,7 +186,6 @@ pub async fn connect(authority: &str) -> io::Result<TcpStream> {
 }
 
 /// Returns the address that stands for all of this machine's: those of IPv4, and those of IPv6 if one socket can have both.
-#[doc(hidden)]
 pub fn all_addresses() -> IpAddr {
     // Connecting a UDP socket sends nothing. It fails if the socket is for IPv6 only.
     let both = UdpSocket::bind((Ipv6Addr::UNSPECIFIED, 0)).and_then(|socket| {

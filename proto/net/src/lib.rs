@@ -8,7 +8,6 @@ pub mod admin_token;
 pub mod buckets;
 pub mod callers;
 pub mod channel;
-#[doc(hidden)]
 pub mod direct_reads;
 pub mod disk;
 pub mod doctor;
@@ -20,10 +19,8 @@ pub mod live;
 pub mod log_filter;
 mod machine;
 pub mod mysql;
-#[doc(hidden)]
 pub mod outgoing_proxy;
 pub mod passes;
-#[doc(hidden)]
 pub mod paths;
 mod peekable;
 mod pipelining;
@@ -32,16 +29,13 @@ pub mod private_file;
 pub mod proxies;
 pub mod pulse;
 pub mod queue;
-#[doc(hidden)]
 pub mod race;
 pub mod rtt;
 pub mod secret;
 pub mod seldom;
 pub mod server;
 pub mod settings;
-#[doc(hidden)]
 pub mod shell;
-#[doc(hidden)]
 pub mod signals;
 pub mod signed;
 pub mod sizes;

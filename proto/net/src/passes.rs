@@ -33,7 +33,6 @@ impl Passes {
     }
 
     /// Makes one that also carries a `note`, which its holder can read and cannot change.
-    #[doc(hidden)]
     pub fn make_with<const BYTES: usize>(&self, until: u64, note: [u8; BYTES]) -> Secret {
         let said = [&until.to_be_bytes()[..], &note].concat();
         let code = hmac::sign(self.key(), &said);
@@ -46,7 +45,6 @@ impl Passes {
     }
 
     /// Returns the end and the note of a pass that still holds.
-    #[doc(hidden)]
     pub fn read<const BYTES: usize>(&self, shown: &[u8], now: u64) -> Option<(u64, [u8; BYTES])> {
         let bytes = HEXLOWER.decode(shown).ok()?;
         let (said, code) = bytes.split_at_checked(UNTIL_BYTES + BYTES)?;

@@ -113,7 +113,6 @@ impl Places {
     }
 
     /// The same, and counts how often all places were taken. An address that has used up its own share is not counted.
-    #[doc(hidden)]
     pub fn counting(max: usize, of_one_max: usize, refusals: RefusalCounter) -> Arc<Self> {
         let max = max.min(Semaphore::MAX_PERMITS);
         Arc::new(Self {

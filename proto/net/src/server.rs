@@ -79,7 +79,6 @@ const GIVEN_UP_MAX: usize = 256;
 pub type Protocol = auto::Builder<TokioExecutor>;
 
 /// The servers among which a port chooses for each connection.
-#[doc(hidden)]
 pub struct Protocols {
     /// This one detects the version of HTTP.
     pub auto: Protocol,
@@ -149,7 +148,6 @@ pub async fn serve<S, F, B>(
 }
 
 /// The same, and counts in `refusals` whom it turns away for lack of resources. `resource` stands for this port's connections.
-#[doc(hidden)]
 pub async fn serve_counting<B, F>(
     acceptors: Vec<Box<dyn Acceptor>>,
     http: impl Into<Protocols>,

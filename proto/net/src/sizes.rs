@@ -28,7 +28,6 @@ pub fn resident_bytes() -> Option<u64> {
 }
 
 /// Reads these fields of `/proc/self/status`, in bytes.
-#[doc(hidden)]
 pub fn process_sizes<const N: usize>(fields: [&str; N]) -> Option<[Option<u64>; N]> {
     // Not `statm`, which counts pages: on ARM they have 4, 16 or 64 KiB.
     let status = std::fs::read_to_string("/proc/self/status").ok()?;

@@ -75,7 +75,6 @@ impl v1::Problem {
 
 impl v1::HealthReport {
     /// Writes the released form of these problems, of which the urgent ones come first.
-    #[doc(hidden)]
     pub fn set_problems(&mut self, problems: &[v1::Problem]) {
         debug_assert!(problems.is_sorted_by_key(v1::Problem::urgency));
         self.problems = problems.iter().map(|problem| problem.text.clone()).collect();

@@ -70,7 +70,6 @@ pub trait ApplySink: Send + Sync {
     /// The state's digest after an entry at which hubs compare their states.
     fn digested(&self, _index: u64, _digest: u32) {}
     /// This encoded command is about to be applied to the state, whose lock is held. Only a simulation listens.
-    #[doc(hidden)]
     fn applying(&self, _state: &HubState, _command: &[u8]) {}
     /// What the state is after each entry, before anybody else sees it; nobody listens but a simulation. The state's
     /// lock is held.
@@ -278,7 +277,6 @@ impl Restored {
     }
 
     /// Returns the means to check the snapshot's file while the hub runs.
-    #[doc(hidden)]
     pub fn snapshot_check(&self) -> SnapshotCheck {
         SnapshotCheck { file: Arc::downgrade(&self.snapshots), work: self.work }
     }
@@ -303,7 +301,6 @@ impl Restored {
 }
 
 /// Checks the file of the newest snapshot. It keeps nothing open.
-#[doc(hidden)]
 #[derive(Clone)]
 pub struct SnapshotCheck {
     file: Weak<SnapshotFile>,

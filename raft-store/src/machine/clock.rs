@@ -48,7 +48,6 @@ impl HubState {
     ///
     /// A message is no later than any step back that followed it. The answer must not depend on when the leader gets to the message,
     /// because otherwise messages would change places for good.
-    #[doc(hidden)]
     pub fn corrected_date(&self, message: u32, at_s: u64) -> Option<u64> {
         let later_steps = self.clock.steps_back.iter().filter(|step| step.follows(message));
         if let Some(latest_s) = later_steps.map(|step| step.to_s).min() {
@@ -60,7 +59,6 @@ impl HubState {
     }
 
     /// Returns the second up to which no message has a [`Self::corrected_date`].
-    #[doc(hidden)]
     pub fn dates_stand_through(&self) -> u64 {
         self.clock.steps_back.iter().map(|step| step.to_s).fold(self.now.seconds(), u64::min)
     }

@@ -56,7 +56,6 @@ pub const REPLICAS_LISTED_MAX: usize = 64;
 /// Most peers whose presence one command notes.
 pub const PRESENCE_LISTED_MAX: usize = 256;
 /// Most messages, users or peers in one command of `extension.proto`.
-#[doc(hidden)]
 pub const REWRITTEN_MAX: usize = 256;
 
 /// A command with what the leader stamped on it.

@@ -27,7 +27,6 @@ impl HubState {
     }
 
     /// Returns whether the operator lets the plugins of listed and trusted peers change the texts of messages.
-    #[doc(hidden)]
     pub const fn plugins_change_texts(&self) -> bool {
         self.plugins_change_texts
     }

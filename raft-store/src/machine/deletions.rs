@@ -50,7 +50,6 @@ fn is_post(task: &TaskBody) -> bool {
         || v1::ClientRequest::decode(task.request.clone()).is_ok_and(is_shout)
 }
 
-#[doc(hidden)]
 impl HubState {
     /// Whether an open task was sent by somebody whom a job is about.
     pub fn is_task_of(&self, job: &Entry, record: &Record) -> bool {

@@ -42,7 +42,6 @@ impl HubState {
     }
 
     /// The basis for a draft of a private post, or why that has to wait.
-    #[doc(hidden)]
     pub fn private_draft_basis(&self, task: &v1::AppendTask) -> Result<DraftBasis, Fallback> {
         // The log rejects it with the proper reason.
         let task = AppendTask::try_from(task.clone()).map_err(|_| Fallback::Off)?;

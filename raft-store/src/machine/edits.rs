@@ -40,7 +40,6 @@ impl EditedTexts {
     }
 }
 
-#[doc(hidden)]
 impl HubState {
     /// Returns whether an edit of this row needs another hash, although there are as many as the quota `fingerprints` allows.
     pub fn lacks_room_for_edit(&self, forum: ForumId, row: &v1::MessageStored) -> bool {

@@ -25,13 +25,11 @@ use super::{
 
 impl HubState {
     /// Returns the key of private messages. A cluster has one from [`super::level::ENCRYPTION`] on.
-    #[doc(hidden)]
     pub const fn message_key(&self) -> Option<&MessageKey> {
         self.message_key.as_ref()
     }
 
     /// Returns whether every visitor may read a forum: it has no password, is not for members only, and is not at a desk.
-    #[doc(hidden)]
     pub fn is_open_to_all(&self, forum: &Forum) -> bool {
         let is_at_desk = self.sites.has_desks()
             && self.sites.of_forum(forum.key).is_some_and(|site| self.sites.is_desk(site));
@@ -39,7 +37,6 @@ impl HubState {
     }
 
     /// Returns which rows of a forum would be encrypted if they were stored now.
-    #[doc(hidden)]
     pub fn rows_to_encrypt(&self, forum: &Forum) -> EncryptedRows {
         if self.message_key.is_none() || self.is_confined(forum) && !self.is_exposed(forum) {
             EncryptedRows::None
@@ -51,13 +48,11 @@ impl HubState {
     }
 
     /// Returns which rows of a forum its peers may hold as ciphertext, whatever its settings are now.
-    #[doc(hidden)]
     pub const fn rows_ever_encrypted(&self, forum: &Forum) -> EncryptedRows {
         forum.occupancy.forms.encrypted
     }
 
     /// Returns whether a forum's peers may hold plain rows that would be encrypted now.
-    #[doc(hidden)]
     pub fn needs_encryption(&self, forum: &Forum) -> bool {
         forum.occupancy.forms.has_plain(self.rows_to_encrypt(forum))
     }
@@ -65,7 +60,6 @@ impl HubState {
     /// Returns whether untrusted peers must wait for a copy of a forum until its rows are encrypted.
     ///
     /// Rows that were given to volunteers in plain do not hold up the replacement of a lost copy.
-    #[doc(hidden)]
     pub fn is_withheld_until_encrypted(&self, forum: &Forum) -> bool {
         self.needs_encryption(forum)
             && (forum.occupancy.forms.plain_while_confined != 0 || !self.is_exposed(forum))
@@ -73,19 +67,16 @@ impl HubState {
     }
 
     /// Returns what volunteers must still remove from their files.
-    #[doc(hidden)]
     pub const fn old_plaintext(&self) -> &OldPlaintext {
         &self.old_plaintext
     }
 
     /// Returns whether the leader waits for a volunteer to be rid of old rows. That is so from the moment of the upgrade.
-    #[doc(hidden)]
     pub fn has_old_plaintext(&self) -> bool {
         self.old_plaintext.has_old_users || !self.old_plaintext.peers.is_empty()
     }
 
     /// Returns whether any forum, retained record or image depends on the key. It scans all of them.
-    #[doc(hidden)]
     pub fn has_ciphertext(&self) -> bool {
         self.forums().any(|forum| self.rows_ever_encrypted(forum) != EncryptedRows::None)
             || self.records_after(0).any(|record| record.has_ciphertext())

@@ -113,7 +113,6 @@ impl HubState {
     }
 
     /// Returns all sessions of a user, also those that have ended with a password.
-    #[doc(hidden)]
     pub fn sessions_of_user(&self, user: u32) -> impl Iterator<Item = &v1::SessionRecord> {
         self.sessions.of_user(user).filter_map(|key| self.sessions.get(&key)).map(AsRef::as_ref)
     }

@@ -6,7 +6,6 @@ use super::state::HubState;
 
 impl HubState {
     /// Returns the private content that a volunteer can read, or could read after joining now.
-    #[doc(hidden)]
     pub fn exposure(&self) -> Exposure {
         let lacks_key = self.message_key().is_none();
         let hides_images = self.needs_trusted_peer(None) || self.needs_image_encryption(None);

@@ -188,13 +188,11 @@ impl Forum {
     /// Returns the user to whom private messages to all its subscribers go.
     ///
     /// A forum that was imported or restored has its group user only in its row, which the list of subscribers follows.
-    #[doc(hidden)]
     pub fn group_user(&self) -> Option<u32> {
         self.access.group_user.or_else(|| self.occupancy.subscribers.as_ref()?.group_user_id)
     }
 
     /// Returns its access with the [group user](Self::group_user) filled in.
-    #[doc(hidden)]
     pub fn known_access(&self) -> Access {
         Access { group_user: self.group_user(), ..self.access.clone() }
     }

@@ -50,7 +50,6 @@ pub fn completed(
 }
 
 /// Returns the message of a task with the text that plugins have made of it. Only a hub asks this, before it proposes.
-#[doc(hidden)]
 pub fn changed_by_plugins(
     record: &Record,
     message: &v1::MessageStored,

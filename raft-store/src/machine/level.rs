@@ -130,34 +130,26 @@ pub const PUSH: u32 = 28;
 /// From here on academics' devices can be invited to a circle and banned, and their papers delisted.
 pub const CIRCLE: u32 = 29;
 /// From here on a peer that has lost a file can be taken off its holders.
-#[doc(hidden)]
 pub const MISSING_FILES: u32 = 30;
 /// From here on an erasure or a bulk deletion withdraws its users' posts that wait for a peer, and an erasure refuses new ones.
-#[doc(hidden)]
 pub const WITHDRAWALS: u32 = 30;
 /// From here on the hubs have a key, with which they encrypt private rows for peers.
-#[doc(hidden)]
 pub const ENCRYPTION: u32 = 30;
 /// From here on the hubs keep their own list of each forum's subscribers.
-#[doc(hidden)]
 pub const SUBSCRIBERS: u32 = 30;
 /// From here on the state remembers which messages were begun before the log's time was set back.
 pub(super) const STEPS_BACK: u32 = 30;
 /// From here on the state remembers undecryptable messages and the rhythm of backups, for the status.
-#[doc(hidden)]
 pub const REMINDERS: u32 = loop_proto::extension::REMINDERS_LEVEL;
 /// From here on a new request for a link replaces the mail that waits.
 pub(super) const RENEWED_MAIL: u32 = 32;
 /// From here on a restore brings the details of forums and accounts, imported images can be adopted, and plugins may change texts.
-#[doc(hidden)]
 pub const MOVES: u32 = loop_proto::extension::MOVES_LEVEL;
 /// From here on the first author of the front page's forum does not become its owner.
 pub(super) const UNOWNED_FRONT_PAGE: u32 = 32;
 /// From here on secrets can be rotated, and a logout or a retired key ends what it has granted.
-#[doc(hidden)]
 pub const ROTATION: u32 = MOVES;
 /// From here on a site can have an appearance, opening hours and saved replies.
-#[doc(hidden)]
 pub const SITE_EXTRAS: u32 = MOVES;
 /// From here on the state decides as version 2.0 does: being first, or naming an address, grants nothing.
 pub const SAFE_DEFAULTS: u32 = loop_proto::extension::SAFE_DEFAULTS_LEVEL;

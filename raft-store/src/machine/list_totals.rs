@@ -2,7 +2,6 @@
 
 use super::state::HubState;
 
-#[doc(hidden)]
 impl HubState {
     /// Returns how many edited messages have a hash of their text.
     pub fn edited_texts(&self) -> usize {

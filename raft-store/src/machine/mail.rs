@@ -86,7 +86,6 @@ impl Mail {
     }
 
     /// Returns whether the mail with this number still waits.
-    #[doc(hidden)]
     pub fn is_waiting(&self, number: u64) -> bool {
         self.asked.contains_key(&number)
     }

@@ -12,7 +12,6 @@ mod archive;
 pub mod aside;
 pub mod attendance;
 pub mod authors;
-#[doc(hidden)]
 pub mod backup_fates;
 pub mod bounds;
 mod claims;
@@ -21,7 +20,6 @@ pub mod command;
 mod confinement;
 pub mod content;
 mod decide;
-#[doc(hidden)]
 pub mod deletions;
 mod derived_conversations;
 mod desks;
@@ -96,44 +94,35 @@ pub use bounds::Bounds;
 pub use claims::Claim;
 pub use command::{Command, Stamped, Unreadable};
 pub use content::{ContentFile, Manifest};
-#[doc(hidden)]
 pub use decide::dry_run::Limit;
 pub use drafts::DraftBasis;
-#[doc(hidden)]
 pub use edits::EditedTexts;
 pub use event::Event;
 pub use fingerprints::{Fingerprint, KnownMessages};
 pub use forum::{Access, Forum};
 pub use forum_index::Holdings;
 pub use gap::{Donor, Gap};
-#[doc(hidden)]
 pub use hosting::Hosting;
 pub use inventory::PersonalData;
 pub use invitations::{Invitation, InvitationStatus};
 pub use join_codes::JoinCodes;
-#[doc(hidden)]
 pub use judge::changed_by_plugins;
 pub use judge::{completed, judge, repeats};
 pub use jumps::Clock;
 use level::needed;
 pub use mail::Mail;
 pub use occupancy::Occupancy;
-#[doc(hidden)]
 pub use old_plaintext::OldPlaintext;
 pub use outbox::{Mailbox, Readers};
-#[doc(hidden)]
 pub use overrule::overrule_forum_row;
 pub use peers::{Breach, Peer, PeerState, Unwanted};
 pub use record::{Assignment, FactsBody, Record, RecordBody, TaskBody};
-#[doc(hidden)]
 pub use reminders::Reminders;
 pub use replica::{JoinStage, Joining, Replica, ReplicaRole, ReplicaState};
 pub use resumption::{ID_JUMP_MIN, Salvaged};
-#[doc(hidden)]
 pub use row_forms::EncryptedRows;
 pub use sessions::{SessionId, SessionKey, Visitor};
 pub use state::{HubState, NextIds};
-#[doc(hidden)]
 pub use subscribers::update_subscribers;
 pub use uploads::{Upload, Uploads};
 pub use verification::Verification;

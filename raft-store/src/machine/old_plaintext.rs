@@ -8,7 +8,6 @@ use std::collections::BTreeSet;
 use loop_proto::ids::PeerId;
 
 /// What is left to do, apart from the forums that still need encryption.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct OldPlaintext {
     /// Whether users from before the upgrade may still have imported IP addresses.

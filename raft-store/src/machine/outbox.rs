@@ -151,7 +151,6 @@ impl HubState {
     }
 
     /// Returns the entry that puts a notification at this position of a queue. Stored twice, it is there once.
-    #[doc(hidden)]
     pub fn queued_at(&self, queue: Queue, position: u64, notification: v1::Notification) -> Entry {
         queued(queue, queue.key(position, notification.message_id), self.now, notification)
     }

@@ -3,7 +3,6 @@
 use loop_proto::v1;
 
 /// Sets the columns that decide who may subscribe, and what subscribers read. Returns whether their meaning has changed.
-#[doc(hidden)]
 pub fn overrule_forum_row(row: &mut v1::ForumStored, list: &v1::ForumSubscribers) -> bool {
     let has_other_group = row.group_user_id.unwrap_or(0) != list.group_user_id.unwrap_or(0);
     row.group_user_id = list.group_user_id;

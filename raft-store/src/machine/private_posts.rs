@@ -18,7 +18,6 @@ const KEPT_FIELDS: [&[u8]; 3] = [b"passcode", b"uniqueFeedbackId", b"lang"];
 
 impl HubState {
     /// Returns whether a message or a typing notice in this forum must be kept from peers.
-    #[doc(hidden)]
     pub fn is_private_post(&self, forum: &Forum, has_recipient: bool) -> bool {
         match self.rows_to_encrypt(forum) {
             EncryptedRows::None => false,

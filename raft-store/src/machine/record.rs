@@ -95,7 +95,6 @@ impl Record {
     }
 
     /// Returns the encoded [`v1::Facts`] as peers get them, with private rows encrypted.
-    #[doc(hidden)]
     pub fn facts_for_peers(&self) -> Option<Bytes> {
         if !self.has_ciphertext() {
             return self.facts().map(|body| body.facts.clone());

@@ -15,7 +15,6 @@ const BACKUPS_MAX: usize = 8;
 const BACKUPS_APART_MS: u64 = 12 * 3_600_000;
 
 /// The facts behind the problems that no hub could find again by itself.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Reminders {
     /// These forums have placeholders for messages that a recovery or an import had no key for.

@@ -27,7 +27,6 @@ use super::{
 
 /// A recovery that may have lost the end of the log skips at least so many ids of each kind, unless they are nearly used up. That is more
 /// than minutes at full speed give out.
-#[doc(hidden)]
 pub const ID_JUMP_MIN: u64 = 1_000_000;
 /// A lost server is assumed to have given out ids at this rate, which is that of a load test.
 const IDS_PER_MS: u64 = 10;
@@ -50,7 +49,6 @@ pub struct Salvaged {
     /// The time of an older state from which another server was recovered before.
     pub forked_at_ms: Option<u64>,
     /// The next ids of messages, users and forums in each other history of this server that is known.
-    #[doc(hidden)]
     pub ids_elsewhere: Vec<[u64; 3]>,
 }
 
@@ -96,7 +94,6 @@ impl HubState {
 
     /// Skips the ids of messages, users and forums that a lost server may have given out since `since_ms`. Only for a hub that does
     /// not run.
-    #[doc(hidden)]
     pub fn skip_lost_ids(&mut self, since_ms: u64, now_ms: u64) {
         let jump = |next, max| first_id_after_loss(next, max, since_ms, now_ms);
         self.next_message = jump(self.next_message, self.bounds.message_id_max);
@@ -107,7 +104,6 @@ impl HubState {
     }
 
     /// Skips the record ids of every earlier server, of which `last_seen` is the highest that is known. Only for a hub that does not run.
-    #[doc(hidden)]
     pub fn skip_lost_records(&mut self, last_seen: u64, now_ms: u64) {
         let by_clock = now_ms.max(self.now.0) * RECORDS_PER_MS;
         self.skip_records(by_clock.max(last_seen + ID_JUMP_MIN));

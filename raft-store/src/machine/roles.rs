@@ -11,7 +11,6 @@ use super::{
 
 impl HubState {
     /// Returns whether a session is still stored, although a new password or the deletion of its account has ended it.
-    #[doc(hidden)]
     pub fn is_session_revoked(&self, session_id: &str) -> bool {
         let key = loop_proto::session::SessionKey::parse(session_id);
         key.is_some_and(|key| self.sessions.get(&key).is_some()) && self.session(session_id).is_none()

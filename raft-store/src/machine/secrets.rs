@@ -21,26 +21,22 @@ pub const MESSAGE_KEYS_MAX: usize = 1000;
 
 impl HubState {
     /// Returns what is known about rotations, logouts from the dashboard, and disclosures.
-    #[doc(hidden)]
     pub const fn secrets(&self) -> &v1::Secrets {
         &self.secrets
     }
 
     /// Returns whether a login to the dashboard, which was made in this round, has ended before its time.
-    #[doc(hidden)]
     pub fn has_login_ended(&self, round: u32, id: u64) -> bool {
         round < self.secrets.login_round || self.secrets.ended_logins.iter().any(|ended| ended.id == id)
     }
 
     /// Returns whether a peer has had its secret since before the hubs' secrets leaked. An anchor's is in its hub's folder.
-    #[doc(hidden)]
     pub fn has_suspect_secret(&self, peer: &Peer) -> bool {
         peer.renewed_at.unwrap_or(peer.registered_at).0 < self.secrets.peers_renew_from_ms
             && self.secrets.peers_renew_from_ms <= self.now.0
     }
 
     /// Returns the join codes with which somebody could still get in. A new hub may redeem its code again until that expires.
-    #[doc(hidden)]
     pub fn open_join_codes(&self) -> impl Iterator<Item = (u32, &JoinCode)> {
         self.join_codes.iter().filter(|(_, code)| match code.state(self.now) {
             JoinCodeState::Used => code.hub.is_some() && self.now < code.expires_at,
@@ -49,7 +45,6 @@ impl HubState {
     }
 
     /// Says who would notice a rotation now, and what it would leave to others.
-    #[doc(hidden)]
     pub fn rotation_effects(&self, scope: v1::RotationScope) -> v1::RotateReply {
         let sites = || self.sites.all().filter_map(|site| Some((site, self.sites.site(site)?)));
         let ids_of = |is_listed: &dyn Fn(Scope, &v1::SiteRecord) -> bool| {

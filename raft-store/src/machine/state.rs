@@ -555,13 +555,11 @@ impl HubState {
     }
 
     /// Returns whether a client's request is open, or its answer is still remembered.
-    #[doc(hidden)]
     pub fn has_request(&self, id: RequestId) -> bool {
         self.receipts.contains(id)
     }
 
     /// Returns the answer to a client's request, if it is still remembered.
-    #[doc(hidden)]
     pub fn receipt(&self, id: RequestId) -> Option<v1::Receipt> {
         Some(Arc::unwrap_or_clone(self.receipts.get(id)?.answer?.receipt))
     }
@@ -617,13 +615,11 @@ impl HubState {
     }
 
     /// Returns what status must keep reporting.
-    #[doc(hidden)]
     pub const fn reminders(&self) -> &Reminders {
         &self.reminders
     }
 
     /// Notes that a recovery has left placeholders in a forum. It works at any feature level, and is only for a hub that does not run.
-    #[doc(hidden)]
     pub fn note_unreadable(&mut self, forum: ForumId) {
         self.reminders.add_unreadable(forum);
     }

@@ -17,7 +17,6 @@ pub(super) const LISTED_MAX: usize = 2 * loop_atomjump::SUBSCRIPTIONS_MAX;
 
 impl Forum {
     /// Returns its subscribers. Those of a forum from before [`level::SUBSCRIBERS`] are unknown until the leader has read them.
-    #[doc(hidden)]
     pub fn subscribers(&self) -> Option<&v1::ForumSubscribers> {
         self.occupancy.subscribers.as_deref()
     }
@@ -25,13 +24,11 @@ impl Forum {
 
 impl HubState {
     /// Returns whether the leader has yet to read a forum's subscribers from its copies.
-    #[doc(hidden)]
     pub fn needs_subscriber_list(&self, forum: &Forum) -> bool {
         self.level >= level::SUBSCRIBERS && forum.subscribers().is_none()
     }
 
     /// Returns whether a user has an account, or has written something. A group user has neither.
-    #[doc(hidden)]
     pub fn is_person(&self, user: u32) -> bool {
         // A forum that is not indexed is listed for everybody, from message 0 on.
         let has_written = self.authors().forums_of(user).iter().any(|(_, above)| *above > 0);

@@ -61,7 +61,6 @@ pub async fn tell_standalone_with_help(
 }
 
 /// Runs `browser/<script>.mjs`, which starts its own servers from the folder `programs`.
-#[doc(hidden)]
 pub async fn run_script(script: &str, programs: &Path) -> Result<()> {
     let child = node(script)?.arg(programs).spawn().context(NO_NODE)?;
     follow(child, STORY_WITHIN * 2, async |wish: &str| -> Result<()> { bail!("nobody here can {wish}") })

@@ -139,7 +139,6 @@ impl Writing {
     }
 
     /// Waits until another `count` messages are acknowledged.
-    #[doc(hidden)]
     pub async fn acked_more(&mut self, count: u64) -> Result<()> {
         let so_far = *self.acked.borrow();
         self.acked(so_far + count).await

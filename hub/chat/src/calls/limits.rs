@@ -68,7 +68,6 @@ impl Limits {
     }
 
     /// Takes the cost of a write from the buckets of its session, its address and its forum, or refuses it.
-    #[doc(hidden)]
     pub fn charge(&self, write: &Write) -> Result<(), CallError> {
         let client = &write.client;
         let take = |limited: &Limited, tokens| {
@@ -149,7 +148,6 @@ impl Limits {
     }
 
     /// Returns whether a request for a site's settings may be served. A new logo costs as much as a message.
-    #[doc(hidden)]
     pub fn settings(&self, change: &v1::Settings, visitor: &SiteVisitor) -> Result<(), CallError> {
         let (limited, tokens) =
             if change.logo().is_empty() { (&self.reads, 1) } else { (&self.messages, MESSAGE) };

@@ -82,7 +82,6 @@ impl Calls {
     }
 
     /// Returns whether a request is served although others could guess its session's id.
-    #[doc(hidden)]
     pub fn allows_weak_session(&self, call: &SiteCall) -> bool {
         let Some(visitor) = &call.visitor else { return true };
         self.log.read(|state| weak_sessions::allows(state, &visitor.session_id, &call.request))

@@ -30,7 +30,6 @@ const ACCEPTED: u32 = 202;
 
 impl Calls {
     /// Commits a write, and says what has become of it.
-    #[doc(hidden)]
     pub fn submit(&self, mut write: Write, deadline: Instant) -> BoxFuture<'_, Result<Sent, MessageError>> {
         Box::pin(async move {
             let named = write.forum.key;
@@ -57,7 +56,6 @@ impl Calls {
     }
 
     /// Commits a write that has come by a PHP route. `call` only says how the forum is shown afterwards.
-    #[doc(hidden)]
     pub fn submit_and_show(
         &self,
         mut write: Write,

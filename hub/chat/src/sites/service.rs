@@ -95,7 +95,6 @@ impl Sites {
     }
 
     /// Changes the settings that `change` has in the site that `call` names, and returns all of them. `content` fetches a new logo.
-    #[doc(hidden)]
     pub fn settings<'a>(
         &'a self,
         call: SiteCall,
@@ -110,7 +109,6 @@ impl Sites {
     }
 
     /// Returns the look of the chat of a forum with this name, or `None` if it has the built-in one.
-    #[doc(hidden)]
     pub fn appearance(&self, name: &[u8], with_logo: bool) -> Option<v1::Appearance> {
         let extras = self.0.log.read(|state| {
             let scope = screening::scope_of(state, ForumKey::of_name(name), Some(name))?;

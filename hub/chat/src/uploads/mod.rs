@@ -46,7 +46,6 @@ impl Uploads {
     }
 
     /// Lets pictures take only the memory that `meter` shows to be left.
-    #[doc(hidden)]
     #[must_use]
     pub fn within(mut self, meter: Option<Arc<MemoryMeter>>) -> Self {
         self.preparer.meter = meter;

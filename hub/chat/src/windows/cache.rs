@@ -74,7 +74,6 @@ impl WindowCache {
     }
 
     /// Gives up most of the cache's memory, until [`Self::restore_limit`] is called.
-    #[doc(hidden)]
     pub async fn shrink(&self) {
         self.desks.lock().set_limit(desk_bytes_max(self.bytes_max) / SHRUNK_PARTS);
 
@@ -89,7 +88,6 @@ impl WindowCache {
     }
 
     /// Lets the cache grow to its full size again.
-    #[doc(hidden)]
     pub fn restore_limit(&self) {
         self.desks.lock().set_limit(desk_bytes_max(self.bytes_max));
         self.limit.store(self.bytes_max, Ordering::Relaxed);

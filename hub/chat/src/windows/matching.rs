@@ -31,7 +31,6 @@ const INDEXED_PAGES_MAX: usize = 2;
 
 impl Windows {
     /// Returns the memory of the desks' search index, and its limit.
-    #[doc(hidden)]
     pub fn desk_index_bytes(&self) -> (usize, usize) {
         self.cache.desks.lock().held()
     }

@@ -57,13 +57,10 @@ pub struct Group {
     /// What the others say of themselves.
     pub others: Others,
     /// How close the hubs are to their memory budgets.
-    #[doc(hidden)]
     pub memory: MemoryPressure,
     /// How this hub's background duties fare.
-    #[doc(hidden)]
     pub duties: Duties,
     /// This is set if the hub has its process to itself, and so can restart with other secrets.
-    #[doc(hidden)]
     pub secrets: OnceLock<Arc<OwnSecrets>>,
     /// Whether all hold the same state.
     pub digests: Digests,

@@ -17,7 +17,6 @@ pub use disk::{Disk, Shortage};
 pub use freshness::Freshness;
 pub use greeting::{Greet, HubDoor, OwnLog};
 pub use hubs::{Group, HubChannel};
-#[doc(hidden)]
 pub use memory::{MemoryPressure, Pressure};
 pub use others::{Other, Standing};
 pub use topology::LinkMatrix;

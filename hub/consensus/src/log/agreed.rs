@@ -165,7 +165,6 @@ impl AgreedLog {
     }
 
     /// Returns whether the cluster is new, and will raise its feature level as soon as its leader has heard from all hubs.
-    #[doc(hidden)]
     pub fn awaits_first_level(&self) -> bool {
         let is_too_old = |hub| self.group.others.get(hub).level == level::FIRST;
         self.read(HubState::level) == level::FIRST
@@ -200,19 +199,16 @@ impl AgreedLog {
     }
 
     /// Returns the counts of what this hub has refused for lack of resources.
-    #[doc(hidden)]
     pub const fn refusals(&self) -> &Refusals {
         self.io.refusals()
     }
 
     /// Returns the records of this hub's background duties.
-    #[doc(hidden)]
     pub fn duties(&self) -> &Duties {
         &self.group.duties
     }
 
     /// Returns whether a code for a hub might yield new secrets to somebody who had only the former ones.
-    #[doc(hidden)]
     pub fn are_codes_suspect(&self) -> bool {
         self.group.secrets.get().is_some_and(|secrets| secrets.are_codes_suspect())
     }
@@ -228,7 +224,6 @@ impl AgreedLog {
     }
 
     /// Admits one write that adds something, unless the hubs lack the memory for it.
-    #[doc(hidden)]
     pub fn check_memory(&self) -> Result<(), CallError> {
         if self.group.memory.admit() {
             return Ok(());

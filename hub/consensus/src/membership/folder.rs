@@ -36,7 +36,6 @@ impl Identity {
 }
 
 /// The data folder names another hub than `--node-id` does.
-#[doc(hidden)]
 #[derive(Debug, thiserror::Error)]
 #[error(
     "this is the folder of h{found}, and --node-id is {configured}: start it with --node-id {found}, or h{configured} with its own \

@@ -11,7 +11,6 @@ mod register;
 mod settings;
 
 pub use entry::{Membership, transfer_leadership};
-#[doc(hidden)]
 pub use folder::OtherHub;
 pub use folder::{Folder, Identity, whose};
 pub use format::{check_format, claim_format};

@@ -62,13 +62,11 @@ impl Changes {
     }
 
     /// Marks a request to remove this hub as open, until the guard is dropped.
-    #[doc(hidden)]
     pub async fn begin_own_removal(&self) -> RwLockReadGuard<'_, ()> {
         self.own_removal.read().await
     }
 
     /// Waits until no request to remove this hub is open.
-    #[doc(hidden)]
     pub async fn own_removal_answered(&self) {
         drop(self.own_removal.write().await);
     }

@@ -17,7 +17,6 @@ mod voter_logs;
 pub use loop_raft_store::raft_node::HubRaftNode;
 pub use node::{Storage, open_log_dir, start};
 pub use own_files::{OWN_FILES, RaftFiles};
-#[doc(hidden)]
 pub use role::watch_role;
 pub use scrub::Scrubber;
 pub use service::RaftGrpc;

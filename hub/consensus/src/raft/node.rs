@@ -48,7 +48,6 @@ impl Storage {
     }
 
     /// Does the same as [`Self::open`], but caches at most `cache_bytes` of the newest entries.
-    #[doc(hidden)]
     pub fn open_within(
         config: &ConsensusConfig,
         env: &Environment,

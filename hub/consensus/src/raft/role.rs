@@ -12,7 +12,6 @@ use tokio::sync::watch;
 type Role = RaftServerMetrics<HubRaft>;
 
 /// Watches the server metrics of `raft`, without `last_leader_contact`. The channel closes when Raft has stopped.
-#[doc(hidden)]
 pub fn watch_role(raft: &HubRaftNode) -> watch::Receiver<Role> {
     // The node keeps the channel, so that one task serves all watchers.
     let shared: Arc<OnceLock<watch::Receiver<Role>>> = raft.extension();

@@ -50,13 +50,11 @@ pub enum ArchiveCommand {
     ///
     /// The hubs cannot verify these messages, so name only a peer that you believe. What was erased or deleted stays out, and running it
     /// again adds nothing twice. Exit code 1: something else was left out.
-    #[doc(hidden)]
     Reclaim(ReclaimArgs),
 }
 
 /// Where lost messages come from.
 #[derive(Clone, Debug, Args)]
-#[doc(hidden)]
 pub struct ReclaimArgs {
     /// A connected peer, by id or name; `hubctl status` names those that have such a folder
     #[arg(required_unless_present = "folder", conflicts_with = "folder")]

@@ -159,18 +159,15 @@ pub enum DataCommand {
     /// It ends with a report of what came over, what did not, and what to do next. If it is interrupted, run it again in
     /// the same folder. Exit codes: 0 done, 1 the hubs have left something out, 6 not finished, 7 nothing was
     /// imported, because the dump is unreadable or has warnings.
-    #[doc(hidden)]
     MoveIn(MoveInArgs),
     /// Write this server as SQL and images for an AtomJump server
     ///
     /// It writes only what every visitor may read, and lists what it leaves out. Exit codes: 0 done, 6 some forums or images
     /// could not be read.
-    #[doc(hidden)]
     MoveOut(MoveOutArgs),
     /// Make the images of imported messages uploads, which erasures reach and which stay as private as their messages
     ///
     /// The images keep their addresses. Published files of the same names are removed.
-    #[doc(hidden)]
     AdoptImages {
         /// The old server's folder `images/im`. Without it, the files that an earlier import has published are taken
         #[arg(value_name = "DIR")]
@@ -179,7 +176,6 @@ pub enum DataCommand {
     /// Show or change whether AtomJump's plugins may change the texts of messages
     ///
     /// Only the plugins of a peer that is listed in --plugin-peers and trusted by `confine allow` can do so.
-    #[doc(hidden)]
     PluginTexts {
         /// The new setting
         switch: Option<Switch>,
@@ -188,13 +184,11 @@ pub enum DataCommand {
     ///
     /// It says who will notice, and asks. Old messages stay readable. If it is interrupted, run it again. Exit codes: 0 done,
     /// 6 the hubs have not finished.
-    #[doc(hidden)]
     Rotate(rotate::RotateArgs),
     /// Show the hubs' time, or confirm it after a jump
     #[command(subcommand)]
     Clock(ClockCommand),
     /// Print a link that logs your browser in to the dashboard. It works once, within 15 minutes
-    #[doc(hidden)]
     Dashboard,
 }
 

@@ -9,8 +9,6 @@
 //!
 //! It is a crate of its own so that builds for development can optimise it: a hub runs it at each start.
 
-#![doc(hidden)]
-
 mod names;
 mod tokens;
 

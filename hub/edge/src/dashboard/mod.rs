@@ -152,7 +152,6 @@ impl Dashboard {
     }
 
     /// Returns the task that records events and the charts' samples, also while no page is open.
-    #[doc(hidden)]
     pub fn record(&self, metrics: PrometheusHandle) -> BoxFuture<'static, ()> {
         let recording = self.recorder.clone().run(self.desk.clone(), self.env.clone(), metrics);
         self.down.clone().run_until_cancelled_owned(recording).map(drop).boxed()

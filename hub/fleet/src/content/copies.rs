@@ -9,7 +9,6 @@ use crate::placement::file_loss::Survivors;
 pub const COPIES_MIN: usize = 2;
 
 /// The file that is served at a path: a shared image, or else what an operator has published there.
-#[doc(hidden)]
 pub fn file_at<'a>(state: &'a HubState, path: &str) -> Option<&'a ContentFile> {
     let image = UploadName::of_path(path).and_then(|(name, size)| state.uploads().get(name, size));
     image.or_else(|| state.manifest().get(path))

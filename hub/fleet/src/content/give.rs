@@ -106,7 +106,6 @@ impl Content {
     }
 
     /// Returns whether a new image of this size would find a peer in this state, at once or after an eviction. It asks no peer.
-    #[doc(hidden)]
     pub fn would_take_image(&self, state: &HubState, bytes: u64) -> bool {
         !self.candidates_in(state, UNNAMED_PATH, bytes).is_empty() || self.may_get_room(state, bytes)
     }

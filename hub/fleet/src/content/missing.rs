@@ -39,7 +39,6 @@ type Resends = mpsc::Sender<(PeerId, String)>;
 
 impl Content {
     /// Acts on the reports of this hub's peers. Never ends.
-    #[doc(hidden)]
     pub async fn replace_missing(&self) {
         let (resends, mut queued) = mpsc::channel(QUEUED_MAX);
         let has_returned = Notify::new();

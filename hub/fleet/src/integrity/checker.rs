@@ -136,7 +136,6 @@ impl<'a> Checker<'a> {
     }
 
     /// Hands each of a copy's rows that has one of `ids` to `take`, unchecked. A row that does not decrypt is still encrypted.
-    #[doc(hidden)]
     pub async fn visit(
         &mut self,
         peer: PeerId,

@@ -8,6 +8,5 @@ mod difference;
 mod lost_changes;
 
 pub use checker::{CheckError, Checker, CopyReport};
-#[doc(hidden)]
 pub use decryption::{RowDecryptor, RowForm};
 pub use difference::count_wrong;

@@ -28,7 +28,6 @@ pub const LISTENED_FOR: Duration = Duration::from_secs(600);
 /// Returns whether a scrub has begun since an audit, so that hubs discard its remaining reports.
 ///
 /// Before a scrub's position, a peer that has got redacted records has other rows than one that has not.
-#[doc(hidden)]
 pub fn is_overtaken(state: &HubState, audit_record: u64) -> bool {
     state.scrub().is_some_and(|scrub| audit_record <= scrub.through_record)
 }

@@ -8,11 +8,9 @@ mod aside;
 pub mod audits;
 pub mod company;
 pub mod connection;
-#[doc(hidden)]
 pub mod hub_problems;
 mod keep;
 mod links;
-#[doc(hidden)]
 pub mod machines;
 mod meetings;
 mod missing_files;
@@ -21,7 +19,6 @@ pub(crate) mod pace;
 mod parts;
 pub mod presence;
 mod process;
-#[doc(hidden)]
 pub mod refused;
 pub mod renewals;
 pub mod rows;

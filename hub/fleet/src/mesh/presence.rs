@@ -149,16 +149,12 @@ pub struct Presence {
     /// This hub's anchor, and when its connection ended last.
     pub(super) anchor_left: Mutex<Option<(PeerId, Instant)>>,
     /// The shortcut to this hub's anchor.
-    #[doc(hidden)]
     pub direct_reads: loop_net::direct_reads::DirectReads,
     /// The peers that this hub has turned away lately.
-    #[doc(hidden)]
     pub refused: super::refused::RefusedPeers,
     /// The problems that other hubs have reported of themselves.
-    #[doc(hidden)]
     pub hub_problems: super::hub_problems::HubProblems,
     /// The machines that this hub and its peers run on.
-    #[doc(hidden)]
     pub machines: super::machines::Machines,
     /// This says whether each peer has set an archive aside that a former recovery key may open, as far as this hub has looked.
     pub former_archives: Mutex<BTreeMap<PeerId, bool>>,

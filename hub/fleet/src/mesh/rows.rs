@@ -72,13 +72,11 @@ impl PeerRows {
     }
 
     /// Whether one of these peers is connected.
-    #[doc(hidden)]
     pub fn is_any_connected(&self, peers: &[PeerId]) -> bool {
         peers.iter().any(|peer| self.mesh.presence.find(*peer).is_some())
     }
 
     /// Waits until one of these peers is connected, or until the deadline.
-    #[doc(hidden)]
     pub async fn wait_for_any(&self, peers: &[PeerId], deadline: Instant) {
         let mut changes = self.mesh.presence.follow_all();
         while !self.is_any_connected(peers) {

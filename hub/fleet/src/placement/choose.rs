@@ -104,7 +104,6 @@ impl Placement {
     }
 
     /// Returns peers that could take a new forum in this state, and counts nothing. It is empty if [`Self::choose_for`] would be.
-    #[doc(hidden)]
     pub fn try_choose(&self, state: &HubState, is_confined: bool) -> Vec<PeerId> {
         let present = self.presence.everyone().into_iter().collect();
         // The outcomes of earlier copies only change the order of the peers.

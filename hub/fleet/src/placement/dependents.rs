@@ -101,7 +101,6 @@ fn protection_without(
 }
 
 /// Adds notes about peers at or near their monthly limit of traffic. Returns a problem if their pause would take something away.
-#[doc(hidden)]
 pub fn traffic_limits(notes: &mut Vec<String>, log: &AgreedLog, presence: &Presence) -> Option<v1::Problem> {
     let cursors = presence.cursors();
     let now_ms = log.now().0;

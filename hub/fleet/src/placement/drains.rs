@@ -19,7 +19,6 @@ use crate::{
 const NAMED_MAX: usize = 3;
 
 /// Says which drains are stuck, and what to do. Makes no forecast while no draining peer has a copy.
-#[doc(hidden)]
 pub fn stuck_drain_problem(policy: &Policy, log: &AgreedLog, mesh: &Mesh) -> Option<v1::Problem> {
     let (state, draining) = log.read(|state| {
         let draining = state.peers().filter(|peer| peer.state == PeerState::Draining).map(|peer| peer.id);
@@ -57,7 +56,6 @@ pub(crate) fn successors(state: &HubState, connected: &[(PeerId, PeerLocation)])
 }
 
 /// Finds the drains that are stuck on files, during a walk over all files.
-#[doc(hidden)]
 #[derive(Default)]
 pub struct FileDrains {
     successors: Survivors,

@@ -7,14 +7,11 @@ pub(crate) mod drains;
 pub(crate) mod file_loss;
 pub(crate) mod file_moves;
 pub(crate) mod full;
-#[doc(hidden)]
 pub mod loss;
 
 pub use choose::{Placement, takes_forums};
 pub use compat::{add_traffic_limits, stuck_drains};
-#[doc(hidden)]
 pub use dependents::traffic_limits;
-#[doc(hidden)]
 pub use drains::{FileDrains, stuck_drain_problem};
 pub use full::is_out_of_room;
 pub use loop_hub_placement::{balance, demand, liveness, space};

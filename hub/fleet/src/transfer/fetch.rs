@@ -77,7 +77,6 @@ impl Transfer {
     }
 
     /// Gets one peer's copy of a forum, or of all users, with all in it that this hub has applied.
-    #[doc(hidden)]
     pub async fn keep_from(&self, peer: PeerId, forum: Option<ForumId>) -> Result<CopyStream, Status> {
         let forum_id = forum.map_or(0, ForumId::get);
         let place = self.relays.enter(forum_id)?;

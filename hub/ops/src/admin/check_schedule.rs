@@ -75,7 +75,6 @@ pub fn run_checks(cx: AdminContext) -> BoxFuture<'static, ()> {
 }
 
 /// While this hub leads, stores old private messages again, so that peers get them encrypted.
-#[doc(hidden)]
 pub fn run_encryption(cx: AdminContext, work: Sink) -> BoxFuture<'static, ()> {
     let AdminContext { raft, log, mesh, health, transfer, .. } = cx;
     Box::pin(encryption::run(PassContext { raft, log, mesh, health, transfer, work }))

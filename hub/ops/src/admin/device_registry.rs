@@ -79,7 +79,6 @@ impl DeviceRegistry {
     }
 
     /// What the invitation page says about a code. The hubs keep nothing of one that was cancelled, or has expired.
-    #[doc(hidden)]
     pub fn invitation(&self, code: &str) -> Invitation {
         let id = entry_id(code);
         let now_s = self.log.now().seconds();

@@ -74,12 +74,10 @@ impl Guard {
     }
 
     /// Makes this guard use another one's login links, so that a link works whichever port has made it.
-    #[doc(hidden)]
     pub fn sharing_login_links(self, other: &Self) -> Self {
         Self { login_links: other.login_links.clone(), ..self }
     }
 
-    #[doc(hidden)]
     pub fn login_links(&self) -> &LoginLinks {
         &self.login_links
     }

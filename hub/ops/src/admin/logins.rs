@@ -15,7 +15,6 @@ const TRY_EVERY: Duration = Duration::from_secs(5);
 
 impl AdminContext {
     /// Makes a link that logs in once, unless all logins are ended first.
-    #[doc(hidden)]
     pub fn make_login_link(&self) -> v1::LoginLinkReply {
         self.guard.login_links().make(&self.io, round(self))
     }

@@ -55,15 +55,12 @@ mod setup;
 mod sites;
 mod verify;
 
-#[doc(hidden)]
 pub use hosting::choose_at_start;
 mod waits_for;
 
 pub use archive::run_archive;
-#[doc(hidden)]
 pub use archive::watch_newer_data;
 pub use check_schedule::run_checks;
-#[doc(hidden)]
 pub use check_schedule::run_encryption;
 pub use context::AdminContext;
 pub use desk::desk;

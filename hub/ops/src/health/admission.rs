@@ -42,7 +42,6 @@ enum Obstacle {
 
 impl Health {
     /// Has the status ask these for where new forums and images would go.
-    #[doc(hidden)]
     pub fn watch_admission(&self, placement: Arc<Placement>, content: Arc<Content>) {
         self.choosers.get_or_init(|| Choosers { placement, content });
     }

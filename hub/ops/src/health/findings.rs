@@ -16,7 +16,6 @@ pub(super) struct Refusals {
 }
 
 /// Everything that a hub says about its health at one moment.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 pub struct Report {
     /// This is the released form, whose problems are sentences.

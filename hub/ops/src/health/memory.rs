@@ -54,7 +54,6 @@ impl Health {
     }
 
     /// Reports from now on how much of the hub's memory counts against its budget.
-    #[doc(hidden)]
     pub fn watch_memory_meter(&self, measure: Arc<MemoryMeter>) {
         self.memory_meter.get_or_init(|| measure);
     }

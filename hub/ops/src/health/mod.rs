@@ -36,7 +36,6 @@ mod storage;
 mod watch;
 
 pub(crate) use backups::DRILL;
-#[doc(hidden)]
 pub use findings::Report;
 pub use repaired_files::WRITTEN_AGAIN;
 pub use seen::{Beside, Health};

@@ -30,13 +30,11 @@ pub(super) struct Sharing {
 
 impl Health {
     /// Sets the advice for when this hub has no room for more visitors, which depends on how it was started.
-    #[doc(hidden)]
     pub fn set_connections_remedy(&self, remedy: String) {
         self.overload.lock().connections_remedy = remedy;
     }
 
     /// Has the status include the problems of services that the hub uses, such as its certificate.
-    #[doc(hidden)]
     pub fn watch_services(&self, problems: impl Fn() -> Vec<v1::Problem> + Send + Sync + 'static) {
         self.services.get_or_init(|| Box::new(problems));
     }

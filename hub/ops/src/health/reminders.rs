@@ -27,7 +27,6 @@ impl Health {
     }
 
     /// Has the status show what `notes` returns. A note is no problem, and changes no exit code.
-    #[doc(hidden)]
     pub fn watch_notes(&self, notes: Beside) {
         self.own_notes.get_or_init(|| notes);
     }

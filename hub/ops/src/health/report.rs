@@ -48,7 +48,6 @@ impl Health {
     }
 
     /// Does the same, and also returns the problems as values.
-    #[doc(hidden)]
     pub fn diagnose(&self) -> Report {
         let facts = self.facts();
         gauges::set(self.walked().as_deref(), &facts);
@@ -170,7 +169,6 @@ impl Health {
     }
 
     /// Does the same, and also returns the problems as values.
-    #[doc(hidden)]
     pub fn recent_diagnosis(&self) -> Report {
         self.last.or(|| self.diagnose())
     }

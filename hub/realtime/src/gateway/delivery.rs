@@ -36,7 +36,6 @@ impl Realtime {
     }
 
     /// A hub passes on a message of one of its clients.
-    #[doc(hidden)]
     pub fn message_from_hub(&self, message: &v1::RealtimeMessage, receipts: &Receipts) {
         let reply_to = ReplyTo::hub(receipts, message.receipt_id);
         match Message::parse_forwarded(&message.json) {

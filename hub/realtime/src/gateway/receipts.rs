@@ -66,7 +66,6 @@ impl Realtime {
     }
 
     /// Another hub says what has become of a message.
-    #[doc(hidden)]
     pub fn receipt_from_hub(&self, hub: u64, receipt: v1::RealtimeReceipt) {
         let fate =
             receipt.delivered.map(|is_taken| if is_taken { Fate::Delivered } else { Fate::Unreachable });

@@ -221,7 +221,6 @@ impl Realtime {
     }
 
     /// A hub passes on a message of a member. This one checks it again, because that one may not know of a ban yet.
-    #[doc(hidden)]
     pub fn site_message_from_hub(&self, message: &v1::RealtimeSiteMessage, receipts: &Receipts) {
         let [from, to] = [&message.sender, &message.recipient].map(|key| Person::of_key(UserName::new(key)?));
         let is_allowed = |(from, to): &(Person, Person)| {

@@ -36,7 +36,6 @@ pub use checkpoint::{
     TextEncoding, UnknownEncoding, WatchImport, decrypt_checkpoint, decrypt_checkpoint_file, read_checkpoint,
     read_checkpoint_with_users, read_directory,
 };
-#[doc(hidden)]
 pub use checkpoint::{export_rows, set_checkpoint_lock};
 use directory::Directory;
 use forums::{ForumView, Forums};

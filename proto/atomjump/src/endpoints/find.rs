@@ -87,7 +87,6 @@ impl Sought {
     }
 
     /// The search that makes a peer of any version send a forum's encrypted rows. It tells the peer nothing.
-    #[doc(hidden)]
     pub fn encrypted_rows() -> Self {
         let typed = encryption::MARKER.to_owned();
         let Query { words, phrases } = Query::parse(&typed);
@@ -95,7 +94,6 @@ impl Sought {
     }
 
     /// Whether a peer takes encrypted rows for matches. All of them have the same text there.
-    #[doc(hidden)]
     pub fn matches_encrypted_rows(&self) -> bool {
         self.has_words(encryption::MARKER)
     }
@@ -241,7 +239,6 @@ impl<'a> Search<'a> {
     }
 
     /// Whether a message is for this reader, and has what is looked for.
-    #[doc(hidden)]
     pub fn matches(&self, message: &v1::MessageStored) -> bool {
         said::is_said(message)
             && self.viewer.as_ref().is_some_and(|viewer| viewer.sees(message))
@@ -249,7 +246,6 @@ impl<'a> Search<'a> {
     }
 
     /// Whether it has taken a private message. The words of the search are then a part of that message.
-    #[doc(hidden)]
     pub const fn has_private_match(&self) -> bool {
         self.has_private_match
     }

@@ -157,7 +157,6 @@ pub fn is_imported_password(password: &str, row: &str) -> bool {
 }
 
 /// Returns each hash that AtomJump may have kept of this password. Some of its scripts escape a password for SQL before they hash it.
-#[doc(hidden)]
 pub fn atomjumps_hashes(password: &str) -> Vec<String> {
     let escaped = |form: &str| form.replace('\\', "\\\\").replace('\'', "\\'").replace('"', "\\\"");
     let forms = crate::normalize::password_forms(password);

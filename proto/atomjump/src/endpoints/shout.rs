@@ -49,7 +49,6 @@ pub fn says_nothing(params: &Params) -> bool {
 }
 
 /// Returns whether a form addresses its message to somebody, so that its row has a recipient.
-#[doc(hidden)]
 pub fn names_recipient(params: &Params) -> bool {
     params.text("whisper_to").is_some_and(|to| !to.trim().is_empty())
 }

@@ -40,7 +40,6 @@ pub enum Recipient {
 }
 
 /// How the row of a post names its readers. Rules are checked against the post's [`Recipient`], whatever this says.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Addressing {
     /// The row names the post's recipient.
@@ -78,10 +77,8 @@ pub struct Post {
     /// The notice whose place it takes.
     pub typing_id: Option<MessageId>,
     /// How its row names its readers.
-    #[doc(hidden)]
     pub addressing: Addressing,
     /// The name that a hub has looked up in place of `reply_name`. The post's author has not chosen it, so no filter checks it.
-    #[doc(hidden)]
     pub original_author: Option<String>,
 }
 
@@ -118,7 +115,6 @@ impl Post {
     }
 
     /// Reads a form without cleaning its name or its addresses, so that [`Self::to_form`] writes the same message.
-    #[doc(hidden)]
     pub fn from_form_verbatim(params: &Params) -> Self {
         let field = |name| params.text(name).unwrap_or_default();
         let to = field("whisper_to");
@@ -179,7 +175,6 @@ impl Post {
     }
 
     /// Gives it another recipient, and forgets how the previous one was addressed.
-    #[doc(hidden)]
     pub fn address_to(&mut self, recipient: Recipient) {
         self.recipient = recipient;
         self.addressing = Addressing::Recipient;
@@ -201,13 +196,11 @@ impl Post {
     }
 
     /// The same for a post whose name has not been cleaned or checked.
-    #[doc(hidden)]
     pub fn cleaned_name(&self, kept: &str) -> String {
         name_by_rules(&self.name, kept, text::Rules::Complete).unwrap_or_default()
     }
 
     /// Refuses a name or a text that is too long to be stored.
-    #[doc(hidden)]
     pub fn check_lengths(&self) -> Result<(), FieldError> {
         check_name(&self.name)?;
         if self.is_typing { Ok(()) } else { check_message(&self.text) }

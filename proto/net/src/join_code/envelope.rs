@@ -12,7 +12,6 @@ pub(super) fn unquoted_lines(text: &str) -> String {
 }
 
 /// Returns a pasted link, code or key as it was written: without quoting, typographic characters, escapes and repeated links.
-#[doc(hidden)]
 pub fn plain(text: &str) -> String {
     without_link_targets(&unescaped(&unquoted_lines(&fold(text))))
 }

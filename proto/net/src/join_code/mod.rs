@@ -16,7 +16,6 @@ use std::fmt;
 use data_encoding::HEXLOWER;
 use sha2::{Digest, Sha256};
 
-#[doc(hidden)]
 pub use self::envelope::plain;
 pub use self::link::PAGE;
 use self::link::{DEVICE_PAGE, links};
@@ -72,7 +71,6 @@ pub enum Mistyped {
 type Reading = Result<Option<(String, JoinCode)>, Mistyped>;
 
 /// Says why a text is the wrong link for a peer or a hub. Returns `None` for a join code, even a mistyped one, and for a token.
-#[doc(hidden)]
 pub fn wrong_link(pasted: &str) -> Option<&'static str> {
     if JoinCode::of_device_link(pasted) != Ok(None) {
         return Some("this link invites a device to a circle: give it to `loop-device --join`");
@@ -88,7 +86,6 @@ pub fn wrong_link(pasted: &str) -> Option<&'static str> {
 }
 
 /// Returns whether no other machine can reach the hubs that a join code names before its slash.
-#[doc(hidden)]
 pub fn names_only_this_machine(join_code: &str) -> bool {
     let hubs = join_code.split_once('/').map_or("", |(hubs, _)| hubs);
     // A hub that was only told to listen on all interfaces names no machine.
@@ -126,7 +123,6 @@ impl JoinCode {
     }
 
     /// Returns the server's URL and the code of a device's invitation link, or `None` if the text has no such link with a code.
-    #[doc(hidden)]
     pub fn of_device_link(text: &str) -> Result<Option<(String, Self)>, Mistyped> {
         if text.len() > BYTES_MAX {
             return Ok(None);

@@ -57,7 +57,6 @@ impl HubTls {
     }
 
     /// Does the same, and lets peers connect that know only one of the `revoked` authorities. No hub is accepted by those.
-    #[doc(hidden)]
     pub fn succeeding(
         authority: &Authority,
         before: Option<&Authority>,

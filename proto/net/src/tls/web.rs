@@ -52,7 +52,6 @@ impl Web {
     }
 
     /// Does the same at an address that the caller has checked. Not even a proxy resolves the name again, when it could lead elsewhere.
-    #[doc(hidden)]
     pub async fn dial_at(&self, io: &Io, host: &str, address: SocketAddr) -> io::Result<BoxedConnection> {
         self.reach(io, host, &address.to_string()).await.map_err(Self::explain)
     }
@@ -89,7 +88,6 @@ impl Web {
     }
 
     /// Turns an error of [`Self::dial`] into a sentence. That function returns rustls's own errors, because programs match on them.
-    #[doc(hidden)]
     pub fn explain(error: io::Error) -> io::Error {
         error.get_ref().and_then(|inner| inner.downcast_ref()).map(in_words).unwrap_or(error)
     }

@@ -37,7 +37,6 @@ const FORUMS_TRIED_MAX: usize = 64;
 const SITES_QUOTA: Limit = Limit::Quota("sites-bytes");
 
 /// The limit at which the log would reject a request.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Limit {
     /// The task log is full of records that peers have not taken.
@@ -54,7 +53,6 @@ pub enum Limit {
 
 impl HubState {
     /// Checks whether a new visitor could post. What only some forums refuse is left to [`Self::has_backlog`].
-    #[doc(hidden)]
     pub fn try_post(&self) -> Result<(), Limit> {
         let decided = match self.forums().take(FORUMS_TRIED_MAX).find(|forum| !self.has_backlog(forum)) {
             Some(forum) => {
@@ -74,19 +72,16 @@ impl HubState {
     }
 
     /// Returns whether a new forum of this site would be confined.
-    #[doc(hidden)]
     pub fn confines_new_forums(&self, site: Scope) -> bool {
         self.confinement_of(UNUSED_KEY, Some(site)).confined
     }
 
     /// Returns whether so much of a forum waits for its peers that it takes no more posts.
-    #[doc(hidden)]
     pub fn has_backlog(&self, forum: &Forum) -> bool {
         check_task_bounds(self, forum, 0).and_then(|()| check_room_aside(self, forum.id)).is_err()
     }
 
     /// Checks whether a forum could be opened on these peers, and then be entered in a site.
-    #[doc(hidden)]
     pub fn try_new_forum(&self, replicas: Vec<PeerId>, site: Option<Scope>) -> Result<(), Limit> {
         let name = "x".repeat(NAME_BYTES);
         if let Some(site) = site {
@@ -109,14 +104,12 @@ impl HubState {
     }
 
     /// Checks whether a desk has room for another conversation.
-    #[doc(hidden)]
     pub fn try_conversation(&self, desk: Scope) -> Result<(), Limit> {
         self.check_room_in(desk, Kind::Conversation, 0, "conversations")?;
         if self.has_room_for_message_to_staff(desk) { Ok(()) } else { Err(SITES_QUOTA) }
     }
 
     /// Checks whether a site could hold a post for its moderators.
-    #[doc(hidden)]
     pub fn try_held_post(&self, site: Scope) -> Result<(), Limit> {
         self.check_room_in(site, Kind::Held, 0, "held messages")
     }
@@ -129,7 +122,6 @@ impl HubState {
     }
 
     /// Checks whether a new visitor could store an image whose two files have so many bytes each.
-    #[doc(hidden)]
     pub fn try_image(&self, size: u64) -> Result<(), Limit> {
         let file = ContentFile {
             hash: ContentHash([0; 32]),

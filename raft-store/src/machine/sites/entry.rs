@@ -130,7 +130,6 @@ impl Key {
     }
 
     /// Returns a conversation's share of its site's digest. Clients carry digests from hub to hub, so this hash must not change.
-    #[doc(hidden)]
     pub fn conversation_hash(self, is_done: bool) -> u32 {
         let id = u128::from_be_bytes(self.id);
         let mix = |state: u64, word: u64| (state.rotate_left(32) ^ word).wrapping_mul(0x9e37_79b9_7f4a_7c15);

@@ -8,11 +8,9 @@ mod queue;
 mod table;
 
 pub use entry::{Entry, Key, Kind, Value};
-#[doc(hidden)]
 pub use extras::Extras;
 pub use queue::{Destination, Queue};
 pub use table::{SiteRole, Sites};
 
 /// The most push subscriptions of one user in a site. `apply` enforces it, so another value needs a new feature level.
-#[doc(hidden)]
 pub const DEVICES_MAX: usize = 5;

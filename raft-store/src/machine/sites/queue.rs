@@ -23,7 +23,6 @@ pub enum Destination {
     /// To this push subscription.
     Push(u32),
     /// Into a mail of its own for this user. Such a queue is in the scope of a forum, and its positions are the ids of tasks.
-    #[doc(hidden)]
     Subscriber(u32),
 }
 
@@ -75,7 +74,6 @@ impl Queue {
     }
 
     /// Returns the position of a notification in its queue.
-    #[doc(hidden)]
     pub fn position(key: &Key) -> u64 {
         (u128::from_be_bytes(key.id) >> 32) as u64 & POSITION_MAX
     }

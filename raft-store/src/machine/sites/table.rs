@@ -153,7 +153,6 @@ impl Sites {
     }
 
     /// Returns the settings for which the sites' own records have no fields.
-    #[doc(hidden)]
     pub const fn extras(&self) -> &Extras {
         &self.extras
     }
@@ -321,7 +320,6 @@ impl Sites {
     }
 
     /// Returns the desks at which a visitor has begun or inherited a conversation. One may come several times.
-    #[doc(hidden)]
     pub fn desks_of(&self, visitor: u32) -> impl Iterator<Item = Scope> {
         let [first, last] = [0, u8::MAX].map(|byte| (visitor, Scope([byte; 16])));
         let begun = self.by_visitor.range(first..=last).map(|((_, site), _)| *site);
@@ -357,7 +355,6 @@ impl Sites {
     }
 
     /// Returns the XOR of [`Key::conversation_hash`] over a site's conversations.
-    #[doc(hidden)]
     pub fn conversation_digest(&self, site: Scope) -> u32 {
         self.conversation_digests.get(&site).copied().unwrap_or(0)
     }

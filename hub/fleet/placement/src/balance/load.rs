@@ -109,7 +109,6 @@ impl PeerLoad {
     }
 
     /// Returns whether its folder has reached the limit that its owner has set.
-    #[doc(hidden)]
     pub fn is_at_limit(&self) -> bool {
         let limit = self.limits.disk_bytes;
         limit > 0 && self.disk_bytes >= limit

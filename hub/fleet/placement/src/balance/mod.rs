@@ -71,7 +71,6 @@ pub use load::{ForumRate, Load, PeerLoad, Usage};
 pub use plan::{Plan, plan, plan_and_reserve, plan_within};
 pub use policy::Policy;
 pub use refusals::{Fault, Outcomes};
-#[doc(hidden)]
 pub use stalled::is_stalled;
 pub use standing::Patience;
 pub use step::{Action, Step, Why};

@@ -21,7 +21,6 @@ use crate::space::are_enough;
 /// Returns whether a forum refuses posts: one of its peers is at its limit, and cannot give up its copy.
 ///
 /// The write path and the planner both ask this function, so the planner sees every refusal.
-#[doc(hidden)]
 pub fn is_stalled(
     state: &HubState,
     forum: &Forum,

@@ -51,7 +51,6 @@ impl Patience {
     }
 
     /// Whether an absence of this length makes a peer lost. The leader measures absences more exactly than the log does.
-    #[doc(hidden)]
     pub fn is_lost_after(&self, peer: &Peer, away_ms: u64) -> bool {
         away_ms >= self.grace_ms(peer)
     }

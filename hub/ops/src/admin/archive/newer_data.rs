@@ -30,7 +30,6 @@ const TICK: Duration = Duration::from_secs(1);
 const PAUSE_MAX: Duration = Duration::from_secs(300);
 
 /// Runs on every hub, for as long as it does.
-#[doc(hidden)]
 pub fn watch_newer_data(cx: AdminContext) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         let mut watchers = BTreeMap::new();

@@ -23,7 +23,6 @@ use super::{
 /// `InvalidData` if `bytes` are no checkpoint.
 ///
 /// `correct` gets each row, and `None` at the end. It returns the rows to write in that place.
-#[doc(hidden)]
 pub fn decrypt_checkpoint(
     bytes: &mut dyn Read,
     out: File,
@@ -54,7 +53,6 @@ pub fn decrypt_checkpoint(
 }
 
 /// Does the same to a file in place. The file stays as it is on an error, or if nothing in it is encrypted.
-#[doc(hidden)]
 pub fn decrypt_checkpoint_file(
     file: &Path,
     header: &mut v1::CheckpointHeader,

@@ -67,7 +67,6 @@ pub fn export(
 }
 
 /// The same for some rows of a forum: its own, subscriptions, users and messages, in this order. Returns the file's size.
-#[doc(hidden)]
 pub fn export_rows(
     file: &Path,
     forum: u32,

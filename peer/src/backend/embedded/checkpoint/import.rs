@@ -55,7 +55,6 @@ pub struct LeftOut {
 
 impl LeftOut {
     /// Says what was left out and why, for an operator.
-    #[doc(hidden)]
     pub fn describe(&self) -> String {
         let Self { forum, table, rows, line, reason } = self;
         let what = match (forum, table) {
@@ -114,7 +113,6 @@ pub struct ImportFailure {
 
 impl ImportFailure {
     /// Says what went wrong and what has been changed, for an operator.
-    #[doc(hidden)]
     pub fn describe(&self) -> String {
         let file = self.file.display();
         let what = match &self.error {

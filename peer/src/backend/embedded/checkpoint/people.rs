@@ -69,7 +69,6 @@ impl People {
     }
 
     /// Adds keys with which their private messages are decrypted.
-    #[doc(hidden)]
     pub fn add_keys(&mut self, keys: Vec<MessageKey>) {
         self.keys.extend(keys);
     }
