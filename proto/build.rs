@@ -1,11 +1,6 @@
 //! Compiles the `.proto` files with protox: pure Rust, so a fresh machine needs no protoc.
 
-use std::{
-    env,
-    error::Error,
-    fs,
-    path::{Path, PathBuf},
-};
+use std::{env, error::Error, fs, path::PathBuf};
 
 use prost::Message;
 use tonic_prost_build::{Builder, FileDescriptorSet};
@@ -63,161 +58,6 @@ const SECRET: &[&str] = &[
     "OptionChange",
 ];
 
-/// Methods that a released service has gained. They get a default body, so that its implementations still compile.
-const ADDED_METHODS: &[&str] = &[
-    "reply",
-    "clock",
-    "edit",
-    "send_message",
-    "list_messages",
-    "get_message",
-    "delete_message",
-    "search_messages",
-    "count_messages",
-    "set_typing",
-    "react",
-    "manage_site",
-    "list_site_entries",
-    "list_titles",
-    "make_hub_code",
-    "list_images",
-    "read_content",
-    "check_forum",
-    "check_files",
-    "check_peers",
-    "list_sessions",
-    "list_tombstones",
-    "note_backup",
-    "manage_archive",
-    "manage_devices",
-    "log_out",
-    "who_am_i",
-    "request_password_reset",
-];
-
-/// Added methods that only our own crates call. They get a default body too, and are not offered to other programs.
-const INTERNAL_METHODS: &[&str] = &[
-    "overview",
-    "make_login_link",
-    "reclaim",
-    "share_problems",
-    "select_images",
-    "exchange_message_key",
-    "decrypt_messages",
-    "diagnose",
-    "accept_problem",
-    "check_hubs",
-    "run_duty",
-    "list_details",
-    "restore_details",
-    "find_images",
-    "adopt_found_images",
-    "switch_plugin_texts",
-    "configure",
-    "send_test_mail",
-    "rotate",
-    "replace_hub_secrets",
-    "offer_secrets",
-    "get_settings",
-    "update_settings",
-    "get_appearance",
-    "manage_settings",
-];
-
-/// Messages whose Rust types only our own crates use. They are not offered to other programs, so they can gain fields.
-const INTERNAL: &[&str] = &[
-    "OverviewRequest",
-    "OverviewReply",
-    "LoginLinkRequest",
-    "LoginLinkReply",
-    "ReclaimRequest",
-    "MessageKeyRequest",
-    "MessageKeyReply",
-    "DecryptRequest",
-    "DecryptReply",
-    "ShareProblemsRequest",
-    "ShareProblemsReply",
-    "Extension",
-    "RewriteMessages",
-    "MessageRewrite",
-    "RewriteUsers",
-    "ForumEncrypted",
-    "PeersScrubbed",
-    "AdoptSubscribers",
-    "ForumSubscribers",
-    "Remind",
-    "NotePeers",
-    "PeerNote",
-    "PeerFacts",
-    "Diagnosis",
-    "Problem",
-    "Remedy",
-    "RefusedRequest",
-    "DutyStatus",
-    "RunDutyRequest",
-    "RunDutyReply",
-    "DiagnoseRequest",
-    "DiagnoseReply",
-    "AcceptProblemRequest",
-    "AcceptProblemReply",
-    "CheckHubsRequest",
-    "CheckHubsReply",
-    "Details",
-    "ForumDetails",
-    "AccountDetails",
-    "ListDetailsRequest",
-    "ListDetailsReply",
-    "RestoreDetailsRequest",
-    "RestoreDetailsReply",
-    "FindImagesRequest",
-    "FindImagesReply",
-    "ShownImage",
-    "AdoptImages",
-    "AdoptedImage",
-    "AdoptImagesReply",
-    "PluginTextsRequest",
-    "PluginTextsReply",
-    "PluginText",
-    "Secrets",
-    "EndedLogin",
-    "FormerArchive",
-    "Disclosures",
-    "RotateSecrets",
-    "RotationScope",
-    "AddFormerKeys",
-    "RotateRequest",
-    "RotateReply",
-    "ReplaceHubSecretsRequest",
-    "ReplaceHubSecretsReply",
-    "HubSecrets",
-    "SecretsOffer",
-    "Settings",
-    "SavedReply",
-    "GetSettingsRequest",
-    "UpdateSettingsRequest",
-    "GetAppearanceRequest",
-    "Appearance",
-    "SiteExtras",
-    "ExtrasOfSite",
-    "ChangeSiteWithExtras",
-];
-
-fn patch_added_methods(generated: &Path) -> Result<(), Box<dyn Error>> {
-    let mut code = fs::read_to_string(generated)?;
-    for &method in ADDED_METHODS.iter().chain(INTERNAL_METHODS) {
-        // The client's methods are `pub`, so only the trait's follow the indentation directly.
-        let start = code.find(&format!("  async fn {method}(")).ok_or(method)?;
-        let end = start + code[start..].find(';').ok_or(method)?;
-        code.replace_range(end..=end, &format!(" {{ Err(tonic::Status::unimplemented({method:?})) }}"));
-    }
-    for method in INTERNAL_METHODS {
-        for start in [format!("  async fn {method}("), format!("  pub async fn {method}(")] {
-            code = code.replace(&start, &format!("  #[doc(hidden)]{start}"));
-        }
-    }
-    Ok(fs::write(generated, code)?)
-}
-
 /// Pages, programs and hubctl use the messages of `sites.proto` and `forum.proto` as JSON. The latter leave out what is absent.
 fn with_json(mut generator: Builder, descriptors: &FileDescriptorSet) -> Builder {
     let messages = |name: &'static str| {
@@ -255,12 +95,6 @@ fn with_json(mut generator: Builder, descriptors: &FileDescriptorSet) -> Builder
         generator = generator.type_attribute(path, "#[derive(serde::Serialize)]");
     }
     generator.type_attribute(".loop.p2p.v1.OptionInForce", "#[derive(serde::Serialize)]")
-}
-
-fn hide_internal(generator: Builder) -> Builder {
-    INTERNAL.iter().fold(generator, |generator, name| {
-        generator.type_attribute(format!(".loop.p2p.v1.{name}"), "#[doc(hidden)]")
-    })
 }
 
 #[expect(clippy::disallowed_methods, reason = "cargo speaks to build scripts through the environment")]
@@ -328,11 +162,8 @@ fn main() -> Result<(), Box<dyn Error>> {
             .boxed(".loop.p2p.v1.Command.body.change_address")
             .boxed(".loop.p2p.v1.Command.body.screened_task")
             .boxed(".loop.p2p.v1.Command.body.hold_message");
-    let generator = hide_internal(with_json(generator, &descriptors));
+    let generator = with_json(generator, &descriptors);
     generator.bytes(".").skip_debug(SECRET.iter().copied()).compile_fds(descriptors)?;
-    if grpc {
-        patch_added_methods(&out.join("r#loop.p2p.v1.rs"))?;
-    }
     // Apart from ours, which hubs show to whoever asks what they speak.
     let collectors = protox::compile(["otlp/traces.proto"], ["."])?;
     tonic_prost_build::configure().build_client(grpc).build_server(grpc).compile_fds(collectors)?;
