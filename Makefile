@@ -3,7 +3,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help help-all run build build-servers build-sim build-short quick test test-long lint verify fix screenshot performance bench against corpus sim-story sim churn anonymous allocator alerts damage drill backup-speed images upgrade loss private release months seeds breakages simulations stories browsers homes storm storm-million dist dist-test vm vm-twice vm-test clean
+.PHONY: help help-all run build build-servers build-sim build-short quick test test-long lint verify fix screenshot performance corpus sim-story sim churn anonymous allocator alerts damage drill backup-speed images upgrade loss private release months seeds breakages simulations stories browsers homes storm storm-million dist dist-test vm vm-twice vm-test clean
 
 # For `make run`: more flags for loop-local, for example  make run ARGS="--http-port 8090 --data-dir /tmp/loop"
 ARGS ?=
@@ -11,9 +11,6 @@ ARGS ?=
 DEMO ?= yes
 # `make run PROJECTION=yes` also starts a MariaDB, into which the hubs write their SQL projection.
 PROJECTION ?= no
-
-# For `make bench`: rounds in which our system and what it is compared with take turns.
-ROUNDS ?= 3
 
 # For `make corpus`.
 TEXTS ?= 1000000
@@ -30,7 +27,7 @@ GUESTS ?= 5
 # For `make anonymous`.
 GETS ?= 100000
 
-# For `make upgrade`, `make performance` and `make against`: the newest release.
+# For `make upgrade`, `make loss`, `make private` and `make performance`: the newest release.
 FROM ?= $(lastword $(file < sim-tests/e2e/releases/releases.txt))
 
 # For `make release`.
@@ -66,8 +63,8 @@ is_on = $(filter-out no off 0 false,$(1))
 
 SERVERS := $(addprefix --bin ,loop-hub hubctl loop-local loop-migrate loop-peer)
 
-# The short suite runs no test and no program of these packages.
-SHORT := --exclude loop-benches --exclude loop-test-tools
+# The short suite runs no test and no program of this package.
+SHORT := --exclude loop-test-tools
 
 LIST_TARGETS := s/^\#\#\# (.*)/\n\1/p; s/^([a-z-]+):.*\#\# (.*)/  make \1\t\2/p
 
@@ -111,7 +108,7 @@ verify: ## Run all that CI runs, and check formatting, clippy, licences, documen
 	@scripts/install-tools.sh verify
 	cargo fmt --all --check
 	cargo clippy --locked --workspace --lib --bins -- -D warnings
-	cargo clippy --locked --workspace --all-targets --features loop-benches/criterion -- -D warnings -A clippy::disallowed_methods
+	cargo clippy --locked --workspace --all-targets -- -D warnings -A clippy::disallowed_methods
 	cargo deny --locked check --hide-inclusion-graph licenses bans sources
 	promtool test rules hub/tests/alerts.yml
 	deb/check --lintian
@@ -120,13 +117,13 @@ verify: ## Run all that CI runs, and check formatting, clippy, licences, documen
 	@$(MAKE) --no-print-directory allocator
 
 fix: ## Format, apply clippy's fixes, and regenerate the pages of options and promises
-	cargo clippy --workspace --all-targets --features loop-benches/criterion --fix --allow-dirty --allow-staged
+	cargo clippy --workspace --all-targets --fix --allow-dirty --allow-staged
 	cargo fmt --all
 	UPDATE_EXPECT=1 cargo test --quiet --workspace --no-default-features --test lint pages_of
 
 clean: ## Delete everything that was built or downloaded, but not ./data
 	cargo clean
-	rm -rf sim-tests/e2e/browser/node_modules sim-tests/e2e/realtime/node_modules benches/node/node_modules scripts/linters/node_modules
+	rm -rf sim-tests/e2e/browser/node_modules sim-tests/e2e/realtime/node_modules scripts/linters/node_modules
 
 help-all: ## List all targets: more tests, simulations, measurements, packages and the virtual machine
 	@sed -nE '$(LIST_TARGETS)' $(MAKEFILE_LIST) | expand -t 22
@@ -245,16 +242,17 @@ images: ## Test that a standalone server with IMAGES=25000 shared images can be 
 	@cargo build-programs --bins
 	@$(TARGET)/debug/images --images $(IMAGES)
 
-upgrade: ## Test an upgrade from the newest release, or FROM=commit, one process at a time, while people write
+upgrade: ## Test an upgrade from the newest release, or FROM=commit since 1.0.0, one process at a time, while people write
 	@scripts/try-upgrade.sh $(FROM)
 
-loss: ## Test the recovery of a server that is lost twice, from volunteers of whom one runs release 0.2.0
+loss: ## Test the recovery of a server that is lost twice, from volunteers of whom one runs the newest release
 	@cargo build-tests
-	@OLD_PROGRAMS=$$(realpath "$$(scripts/build-commit.sh 8bdc1553 loop-peer)") scripts/nextest --workspace -E 'binary(=e2e) & test(/^model::loss::/)'
+	@programs=$$(scripts/build-commit.sh $(FROM) loop-hub loop-peer); \
+	OLD_PROGRAMS=$$programs scripts/nextest --workspace -E 'binary(=e2e) & test(/^model::loss::/)'
 
-private: ## Test that no volunteer receives or stores private text, also one that runs release 0.3.0
+private: ## Test that no volunteer receives or stores private text, also one that runs the newest release
 	@cargo build-tests
-	@programs=$$(scripts/build-commit.sh f28bdbd1 loop-hub loop-peer); \
+	@programs=$$(scripts/build-commit.sh $(FROM) loop-hub loop-peer); \
 	OLD_PROGRAMS=$$programs scripts/nextest --workspace -E 'binary(=e2e) & test(/^private_messages::/)'
 
 ### Measurements
@@ -265,49 +263,6 @@ performance: ## Measure and write docs/performance.md, on an idle machine; PARTS
 	@released=$$(PROFILE=release scripts/build-commit.sh $(FROM) loop-hub); \
 	node benches/node/performance/main.mjs $(TARGET)/release --released "$$released" --out $(TARGET)/performance \
 	    $(if $(PARTS),--parts $(PARTS),--publish) $(ARGS)
-
-bench: ## Run the other benchmarks, some beside nginx, etcd, NATS, Node and PHP: ROUNDS=3
-	@start=$$SECONDS; trap 'echo "make bench took $$((SECONDS - start)) s"' EXIT; \
-	scripts/install-tools.sh bench; \
-	echo "bench: building (a first time takes minutes)"; \
-	cargo build --locked --release --bins; \
-	cargo build --locked --release --package loop-benches --bins --features criterion; \
-	cargo bench --locked --package loop-benches --benches --features criterion -- \
-	    --warm-up-time 0.5 --measurement-time 1 --sample-size 20 --noplot; \
-	$(TARGET)/release/scale; \
-	$(TARGET)/release/scale --sites 100000; \
-	$(TARGET)/release/load suite --rounds $(ROUNDS); \
-	$(TARGET)/release/load php --rounds $(ROUNDS); \
-	$(TARGET)/release/load gap; \
-	$(TARGET)/release/load feed; \
-	$(TARGET)/release/load snapshot; \
-	$(TARGET)/release/load reads --rounds $(ROUNDS); \
-	$(TARGET)/release/load observers; \
-	$(TARGET)/release/load projection --rounds $(ROUNDS); \
-	$(TARGET)/release/load migrate; \
-	$(TARGET)/release/load hot; \
-	$(TARGET)/release/load watch; \
-	$(TARGET)/release/load watch --forums 1000; \
-	$(TARGET)/release/load overload; \
-	$(TARGET)/release/load drafts; \
-	$(TARGET)/release/load erasure; \
-	node benches/node/chat_page.mjs $(TARGET)/release; \
-	node benches/node/sites.mjs $(TARGET)/release; \
-	node benches/node/refused_events.mjs $(TARGET)/release; \
-	node benches/node/age.mjs $(TARGET)/release 100000,1000000 --memory-mib=256; \
-	node benches/node/archive.mjs $(TARGET)/release 1000000 --memory-mib=256; \
-	node benches/node/volunteers.mjs $(TARGET)/release; \
-	$(TARGET)/release/load wan; \
-	$(TARGET)/release/load wan --hub-rtt-ms 30 --peer-rtt-ms 100 --rounds 1; \
-	$(MAKE) against ROUNDS=$(ROUNDS) ARGS="--forums 200 --workloads memory,writers,one-hub,one-writer,push,polls"
-
-against: COMPARED = loop-hub loop-peer loop-local
-against: ROUNDS = 9
-against: ## Compare the cost of writes with the newest release, or FROM=commit: ROUNDS=9
-	@cargo build --locked --release $(addprefix --package ,$(COMPARED)) --bins
-	@cargo build --locked --release --package loop-benches --bin load
-	@programs=$$(PROFILE=release scripts/build-commit.sh $(FROM) $(COMPARED)); \
-	$(TARGET)/release/load against "$$programs" --rounds $(ROUNDS) $(ARGS)
 
 storm: ## Run a load test in which SOCKETS=5000 Socket.IO clients send at once, on this machine
 	@cargo build --locked --release --package loop-storm

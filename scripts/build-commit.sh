@@ -26,8 +26,6 @@ if [ ! -d "$programs" ]; then
     # Cargo reads its settings where it is started, and reuses these crates only with the same settings.
     # Only a build for measurements needs the commit's own profile.
     sed -n '/^\[profile\.dev\]/,/^\[profile\.sim\]/p' Cargo.toml | sed '$d' >"$folder/profile.toml"
-    # Some releases optimise this crate for tests, which takes minutes.
-    printf '%s\n' '[profile.test.package]' 'loop-raft-store.opt-level = 0' >>"$folder/profile.toml"
     CARGO_INCREMENTAL=0 cargo build "${@/#/--package=}" --bins --config "$folder/profile.toml" --locked --profile "$profile" \
         --manifest-path "$folder/tree/Cargo.toml" --target-dir "$folder/built" >&2
     (cd "$folder/built" && find "$out" -maxdepth 1 -type f -executable -exec mv --target-directory "$folder/programs" {} +)

@@ -113,9 +113,7 @@ pub fn what_is_compiled_without_its_tests_has_none() {
 
 pub fn no_two_files_use_one_another_in_a_circle() {
     let (mut packages, mut wrong, mut seen) = (packages(), Vec::new(), 0);
-    packages.retain(|package| {
-        !["loop-sim-tests", "loop-test-tools", "loop-benches"].contains(&text(&package["name"]))
-    });
+    packages.retain(|package| !["loop-sim-tests", "loop-test-tools"].contains(&text(&package["name"])));
     let targets = packages.iter().flat_map(|package| list(&package["targets"]));
     for library in targets.filter(|target| target["kind"][0] == "lib") {
         let imports = Imports::read(Path::new(text(&library["src_path"]))).unwrap();

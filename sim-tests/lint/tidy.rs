@@ -23,7 +23,9 @@ pub fn rust_sources() -> Vec<Source> {
     let mut sources = Vec::new();
     for part in PARTS {
         let paths = files(&repository().join(part), &[".rs"]).expect(part);
-        assert!(!paths.is_empty(), "no source under {part}: is the list of parts still right?");
+        // The benchmarks are written in JavaScript.
+        let is_expected = part != "benches";
+        assert_eq!(!paths.is_empty(), is_expected, "is the list of parts still right for {part}?");
         sources.extend(paths.iter().map(|path| Source::read(path).unwrap()));
     }
     sources

@@ -56,9 +56,9 @@ test('a post that is told to wait is counted and sent again', async (context) =>
 
 test('a peak above the memory budget fails the run, in a step or in a task', () => {
   const growth = (stepMib, taskMib) => ({ steps: [{ peakMib: stepMib }, { peakMib: 100 }], tasks: { backup: { peakMib: taskMib } } });
-  checkBudget(growth(256, 256));
-  assert.throws(() => checkBudget(growth(257, 100)), /used 257 MiB/);
-  assert.throws(() => checkBudget(growth(100, 257)), /used 257 MiB/);
+  checkBudget(growth(256, 256), 256);
+  assert.throws(() => checkBudget(growth(257, 100), 256), /used 257 MiB/);
+  assert.throws(() => checkBudget(growth(100, 257), 256), /used 257 MiB/);
 });
 
 test('pages have a place for their figures, and get no missing one', () => {

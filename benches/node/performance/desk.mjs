@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 
-import { textOf } from '../age_messages.mjs';
-import { call, request, sendAll, sessionOf } from '../client.mjs';
-import { startStandalone, untilIdle } from '../processes.mjs';
+import { call, request, sendAll, sessionOf } from './client.mjs';
+import { textOf } from './messages.mjs';
+import { startStandalone, untilIdle } from './processes.mjs';
 import { inTurns, median } from './rounds.mjs';
 
 /** @import { Setup } from './rounds.mjs' */

@@ -4,14 +4,13 @@ import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 
-import { forumOf, userOf } from '../age_messages.mjs';
-import { peakMibOf, run, start, startStandalone, timed } from '../processes.mjs';
 import { Ledger } from './ledger.mjs';
+import { forumOf, userOf } from './messages.mjs';
+import { peakMibOf, run, start, startStandalone, timed } from './processes.mjs';
 
-/** @import { Hub } from '../processes.mjs' */
+/** @import { Hub } from './processes.mjs' */
 /** @import { Setup } from './rounds.mjs' */
 
-export const BUDGET_MIB = 256;
 /** The second of these steps ends at a tenth of the messages. The first is not typical, because it creates the forums. */
 const STEPS = 20;
 /** A hub that keeps slowing its writers down would need hours for all steps. */
@@ -59,9 +58,10 @@ async function costOf(hub, work) {
  * @param {Hub} hub
  * @param {string} keyFile
  */
-async function archive({ programs, folder }, hub, keyFile) {
+async function archive({ programs, folder, size }, hub, keyFile) {
   const invitation = JSON.parse(await hub.ctl('--json', 'invite', '--archive-only'));
-  const flags = [`--data-dir=${join(folder, 'peer')}`, `--join-token=${invitation.join_code}`, '--max-disk=4G'];
+  const diskGib = 4 * Math.ceil(size.messages / 1_000_000);
+  const flags = [`--data-dir=${join(folder, 'peer')}`, `--join-token=${invitation.join_code}`, `--max-disk=${diskGib}G`];
   start(join(programs, 'loop-peer'), flags, { stdio: 'ignore' });
 
   const switchedOn = JSON.parse(await hub.ctl('--json', 'archive', 'on'));
@@ -74,7 +74,7 @@ export async function measureGrowth(setup) {
   const { programs, folder, size } = setup;
   const data = join(folder, 'data');
   const keyFile = join(folder, 'key');
-  const startHub = () => startStandalone(programs, data, `--memory-mib=${BUDGET_MIB}`);
+  const startHub = () => startStandalone(programs, data, `--memory-mib=${size.budgetMib}`);
   const ledger = new Ledger((number) => ({ forum: forumOf(userOf(number)), visitor: userOf(number) }));
 
   const first = await startHub();

@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict';
 import { crc32 } from 'node:zlib';
 
-import { textOf } from '../age_messages.mjs';
-import { call, request, sendAll, sessionOf } from '../client.mjs';
+import { call, request, sendAll, sessionOf } from './client.mjs';
+import { textOf } from './messages.mjs';
 
-/** @import { Expectations } from '../client.mjs' */
+/** @import { Expectations } from './client.mjs' */
 
 /** This session reads all forums, and is the recipient of private messages. */
 export const READER = sessionOf(1e9);

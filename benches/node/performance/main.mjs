@@ -4,14 +4,18 @@ import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import os from 'node:os';
 import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { parseArgs } from 'node:util';
+import { isDeepStrictEqual, parseArgs } from 'node:util';
 
-import { run, stopAll, timed, until } from '../processes.mjs';
 import { measureCluster } from './cluster.mjs';
 import { measureDesk } from './desk.mjs';
+import { measureDistance } from './distance.mjs';
 import { measureGrowth } from './growth.mjs';
 import { REPOSITORY, writePages } from './pages.mjs';
-import { checkBudget, reportCluster, reportDesk, reportGrowth, reportRequests, reportWatchers } from './report.mjs';
+import { run, stopAll, timed, until } from './processes.mjs';
+import { measureProjection } from './projection.mjs';
+import {
+  checkBudget, reportCluster, reportDesk, reportDistance, reportGrowth, reportProjection, reportRequests, reportWatchers,
+} from './report.mjs';
 import { measureRequests } from './requests.mjs';
 import { SIZES } from './rounds.mjs';
 import { measureWatchers, NGINX } from './watchers.mjs';
@@ -26,14 +30,22 @@ const PARTS = {
   desk: { measure: measureDesk, report: reportDesk },
   cluster: { measure: measureCluster, report: reportCluster },
   growth: { measure: measureGrowth, report: reportGrowth },
+  distance: { measure: measureDistance, report: reportDistance },
+  projection: { measure: measureProjection, report: reportProjection },
 };
 const ALL_PARTS = Object.keys(PARTS);
+/** The pages are made of these parts. The others run only when they are named, and print their tables. */
+const PUBLISHED_PARTS = ['requests', 'watchers', 'desk', 'cluster', 'growth'];
 
 const USAGE = `Usage: node benches/node/performance/main.mjs PROGRAMS [OPTIONS]
   PROGRAMS        the folder with loop-hub, hubctl, loop-peer and loop-local
   --released DIR  the folder with the loop-hub to compare with
-  --parts LIST    some of ${ALL_PARTS}
+  --parts LIST    some of ${ALL_PARTS} [default: those of the pages]
   --tiny          use a size that only shows that the parts work
+  --messages N    the messages of the part growth [default: ${SIZES.full.messages}]
+  --memory-mib N  the memory budget of its hub [default: ${SIZES.full.budgetMib}]
+  --rtt-ms LIST   the round-trip times of the part distance [default: 0,30,80,150,300]
+  --writers N     the people who post at once in that part [default: 512]
   --commit NAME   the commit that PROGRAMS were built from [default: the checked-out one]
   --out DIR       the folder for data, results.json and a preview of the pages [default: target/performance]
   --publish       wait for an idle machine before each part, and write the pages into the repository
@@ -47,8 +59,12 @@ const { values: options, positionals: [programs] } = parseArgs({
   allowPositionals: true,
   options: {
     released: { type: 'string' },
-    parts: { type: 'string', default: ALL_PARTS.join() },
+    parts: { type: 'string', default: PUBLISHED_PARTS.join() },
     tiny: { type: 'boolean' },
+    messages: { type: 'string' },
+    'memory-mib': { type: 'string' },
+    'rtt-ms': { type: 'string', default: '0,30,80,150,300' },
+    writers: { type: 'string', default: '512' },
     commit: { type: 'string' },
     out: { type: 'string', default: join(REPOSITORY, 'target/performance') },
     publish: { type: 'boolean' },
@@ -103,8 +119,10 @@ async function runPart(name, results) {
 
   // The data is not in the temporary folder, which may be in memory, where a sync costs nothing.
   const folder = await mkdtemp(join(out, `${name}-`));
+  const rttsMs = options['rtt-ms'].split(',').map(Number);
+  const setup = { programs, released: options.released, folder, size: results.size, rttsMs, writers: Number(options.writers) };
   try {
-    const [ms, figures] = await timed(() => PARTS[name].measure({ programs, released: options.released, folder, size: results.size }));
+    const [ms, figures] = await timed(() => PARTS[name].measure(setup));
     Object.assign(results, { [name]: figures });
     results.durationMs += ms;
     await writeFile(resultsFile, JSON.stringify(results));
@@ -122,10 +140,15 @@ async function runPart(name, results) {
 /** @type {(file: string) => Promise<Results>} */
 const readResults = async (file) => JSON.parse(await readFile(file, 'utf8'));
 
+function chosenSize() {
+  const size = options.tiny ? SIZES.tiny : SIZES.full;
+  return { ...size, messages: Number(options.messages ?? size.messages), budgetMib: Number(options['memory-mib'] ?? size.budgetMib) };
+}
+
 /** Returns results without figures, or those of the run that is resumed. */
 async function firstResults() {
   const about = await describeRun();
-  const size = options.tiny ? SIZES.tiny : SIZES.full;
+  const size = chosenSize();
   if (!options.resume) return /** @type {Results} */ ({ about, size, durationMs: 0 });
 
   const saved = await readResults(resultsFile);
@@ -136,8 +159,9 @@ async function firstResults() {
 
 /** A part that fails does not keep the others from being measured. */
 async function measure() {
-  const isComplete = ALL_PARTS.every((name) => parts.includes(name)) && options.released;
-  assert.ok(!options.publish || (isComplete && !options.tiny), '--publish needs --released, all parts and the full size');
+  const isComplete = PUBLISHED_PARTS.every((name) => parts.includes(name)) && options.released;
+  const isFull = isDeepStrictEqual(chosenSize(), SIZES.full);
+  assert.ok(!options.publish || (isComplete && isFull), '--publish needs --released, all parts of the pages, and the full size');
   if (isComplete) await run('gnuplot', ['--version']);
 
   await mkdir(out, { recursive: true });
@@ -164,12 +188,12 @@ if (options.help || !(programs || options.render) || !parts.every((name) => ALL_
 for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exit(1));
 
 const results = options.render ? await readResults(options.render) : await measure();
-if (ALL_PARTS.every((name) => name in results) && results.about.release) {
+if (PUBLISHED_PARTS.every((name) => name in results) && results.about.release) {
   if (options.publish) assert.deepEqual(results.size, SIZES.full, '--publish needs the full size');
-  const reports = Object.values(PARTS).map((part) => part.report(results));
+  const reports = PUBLISHED_PARTS.map((name) => PARTS[name].report(results));
   writePages(options.publish ? REPOSITORY : out, results, reports);
 } else {
-  assert.ok(!options.render, 'the pages need the results of all parts, and of a release');
+  assert.ok(!options.render, 'the pages need the results of all their parts, and of a release');
 }
 // This comes last, because the pages must show a peak above the budget too.
-if (results.growth) checkBudget(results.growth);
+if (results.growth) checkBudget(results.growth, results.size.budgetMib);

@@ -1,7 +1,6 @@
 // Draws the plots of the manual with gnuplot.
 import { execFileSync } from 'node:child_process';
 
-import { BUDGET_MIB } from './growth.mjs';
 import { valuesOf, workloadsOf } from './report.mjs';
 import { median } from './rounds.mjs';
 
@@ -58,6 +57,6 @@ export function plotGrowth({ growth, size }) {
     set xrange [0:${size.messages / 1000}]
     plot $data using 1:2 with lines linewidth 2 notitle`,
     `set title "Memory, MiB"
-    plot $data using 1:3 with lines linewidth 2 title "peak", ${BUDGET_MIB} linewidth 2 dashtype 2 title "budget"`,
+    plot $data using 1:3 with lines linewidth 2 title "peak", ${size.budgetMib} linewidth 2 dashtype 2 title "budget"`,
   ]);
 }

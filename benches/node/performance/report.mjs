@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict';
 
 import { SMALL_DESK } from './desk.mjs';
-import { BUDGET_MIB } from './growth.mjs';
 import { TRICKLE_RATE } from './requests.mjs';
 import { median } from './rounds.mjs';
 
@@ -16,6 +15,8 @@ import { median } from './rounds.mjs';
  * @property {Awaited<ReturnType<typeof import('./watchers.mjs').measureWatchers>>} watchers
  * @property {Awaited<ReturnType<typeof import('./desk.mjs').measureDesk>>} desk
  * @property {Awaited<ReturnType<typeof import('./cluster.mjs').measureCluster>>} cluster
+ * @property {Awaited<ReturnType<typeof import('./distance.mjs').measureDistance>>} distance
+ * @property {Awaited<ReturnType<typeof import('./projection.mjs').measureProjection>>} projection
  */
 /** @typedef {Record<string, number>[]} Rounds */
 /** @typedef {{ tables: Record<string, string>, figures: Record<string, string>, targets: string[] }} Report */
@@ -113,14 +114,15 @@ const highestPeakMib = ({ steps, tasks }) => Math.max(...valuesOf([...steps, ...
 /**
  * Fails if the hub has used more than its memory budget. Unlike the other targets, that is a promise to operators.
  * @param {Results['growth']} growth
+ * @param {number} budgetMib
  */
-export function checkBudget(growth) {
+export function checkBudget(growth, budgetMib) {
   const peakMib = highestPeakMib(growth);
-  assert.ok(peakMib <= BUDGET_MIB, `the hub used ${peakMib} MiB, which is more than its budget of ${BUDGET_MIB}`);
+  assert.ok(peakMib <= budgetMib, `the hub used ${peakMib} MiB, which is more than its budget of ${budgetMib}`);
 }
 
 /** @type {(results: Results) => Report} */
-export function reportGrowth({ growth: { steps, tasks } }) {
+export function reportGrowth({ growth: { steps, tasks }, size }) {
   const [early, late] = [steps.slice(0, steps.length / 10), steps].map((passed) => ({
     ...passed[passed.length - 1],
     peakMib: Math.max(...valuesOf(passed, 'peakMib')),
@@ -138,7 +140,7 @@ export function reportGrowth({ growth: { steps, tasks } }) {
     },
     figures: { peakMib: rounded(peakMib), sizing: table(['messages', 'visitors', 'peak memory, MiB', 'disk, MiB'], sizingRows) },
     targets: [
-      target('peak memory in MiB', peakMib, '≤', BUDGET_MIB),
+      target('peak memory in MiB', peakMib, '≤', size.budgetMib),
       target('posts at the end ÷ at a tenth of the messages', late.rate / early.rate, '≥', 0.9),
     ],
   };
@@ -179,6 +181,28 @@ export function reportCluster({ cluster: { lists, posts, failoverMs } }) {
     figures: { clusterRate: typical(posts, 'rate'), failoverMs: rounded(Math.round(median(failoverMs))) },
     targets: [],
   };
+}
+
+/** @type {(results: Results) => Report} */
+export function reportDistance({ distance: { writers, distances } }) {
+  const head = ['RTT', 'post at the leader / a follower', 'read', 'push', `${writers} writers, posts a second`, 'leader killed', 'leader frozen'];
+  const rows = distances.map(({ rttMs, atLeader, atFollower, rate, killedMs, frozenMs }) => [
+    String(rttMs),
+    `${typical(atLeader, 'post')} / ${typical(atFollower, 'post')}`,
+    ...['read', 'push'].map((figure) => typical([...atLeader, ...atFollower], figure)),
+    ...[rate, median(killedMs), median(frozenMs)].map(rounded),
+  ]);
+  const targets = distances.flatMap(({ rttMs, killedMs, frozenMs }) => [
+    target(`ms for a killed leader at ${rttMs} ms`, median(killedMs), '≤', 150 + 9 * rttMs),
+    target(`ms for a frozen leader at ${rttMs} ms`, median(frozenMs), '≤', 1000 + 10 * rttMs),
+  ]);
+  return { tables: { distance: table(head, rows) }, figures: {}, targets };
+}
+
+/** @type {(results: Results) => Report} */
+export function reportProjection({ projection: { messages, rows } }) {
+  const cells = [messages, rows].map(rounded);
+  return { tables: { projection: table(['messages', 'rows in all tables'], [cells]) }, figures: {}, targets: [] };
 }
 
 /**

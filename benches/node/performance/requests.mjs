@@ -3,9 +3,9 @@ import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 
-import { call, request, sendAll } from '../client.mjs';
-import { cpuUs, startStandalone, stopAll, untilIdle, writtenBytes } from '../processes.mjs';
+import { call, CONNECTIONS, request, sendAll } from './client.mjs';
 import { Ledger, READER } from './ledger.mjs';
+import { cpuUs, startStandalone, stopAll, untilIdle, writtenBytes } from './processes.mjs';
 import { inTurns, median, quantile } from './rounds.mjs';
 
 /** @import { Setup } from './rounds.mjs' */
@@ -47,9 +47,9 @@ const trickle = ({ ports, ledger }, count) => Promise.all(Array.from({ length: c
  * @param {number} roundMs
  * @param {() => string} next
  */
-export async function measureRound(server, roundMs, next, { bytesMin = 0, hasTrickle = false } = {}) {
+export async function measureRound(server, roundMs, next, { bytesMin = 0, connections = CONNECTIONS, hasTrickle = false } = {}) {
   const { ports, pids } = server;
-  const sendUntil = (/** @type {number} */ end) => sendAll(ports, () => (performance.now() < end ? next() : undefined), { bytesMin });
+  const sendUntil = (/** @type {number} */ end) => sendAll(ports, () => (performance.now() < end ? next() : undefined), { bytesMin, connections });
   await sendUntil(performance.now() + roundMs / 10);
   await untilIdle(...pids);
 

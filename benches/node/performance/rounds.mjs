@@ -6,12 +6,20 @@
  * @property {string} [released] The folder with the `loop-hub` of a release.
  * @property {string} folder An empty folder for data.
  * @property {typeof SIZES.full} size
+ * @property {number[]} rttsMs The round-trip times between distant hubs.
+ * @property {number} writers So many people post at once at distant hubs.
  */
 
 export const SIZES = {
-  full: { rounds: 7, roundMs: 2000, forums: 200, messagesEach: 100, messages: 1_000_000, watchers: 5000, pushes: 60, conversations: 10_000 },
+  full: {
+    rounds: 7, roundMs: 2000, forums: 200, messagesEach: 100, messages: 1_000_000, watchers: 5000, pushes: 60, conversations: 10_000,
+    budgetMib: 256,
+  },
   // This size only shows that the parts work. Its figures mean nothing.
-  tiny: { rounds: 1, roundMs: 200, forums: 4, messagesEach: 25, messages: 600, watchers: 200, pushes: 10, conversations: 150 },
+  tiny: {
+    rounds: 1, roundMs: 200, forums: 4, messagesEach: 25, messages: 600, watchers: 200, pushes: 10, conversations: 150,
+    budgetMib: 256,
+  },
 };
 
 /**

@@ -5,8 +5,8 @@ import { connect } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 
-import { call, sessionOf } from '../client.mjs';
-import { cpuUs, freePorts, memoryKib, start, startStandalone, stopAll, until } from '../processes.mjs';
+import { call, sessionOf } from './client.mjs';
+import { cpuUs, freePorts, memoryKib, start, startStandalone, stopAll, until } from './processes.mjs';
 import { inTurns, median, quantile } from './rounds.mjs';
 
 /** @import { Socket } from 'node:net' */

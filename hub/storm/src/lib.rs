@@ -6,12 +6,12 @@
 
 mod chat;
 pub mod clients;
-pub mod frames;
-pub mod handshake;
+mod frames;
+mod handshake;
 mod link;
-pub mod machine;
+mod machine;
 pub mod monitor;
-pub mod progress;
+mod progress;
 pub mod report;
 pub mod server;
 mod socket;

@@ -1,11 +1,6 @@
 //! A real MariaDB on a folder and a port of its own, gone with it. May be killed, stopped, and started again.
 
-#![allow(
-    clippy::disallowed_methods,
-    dead_code,
-    missing_docs,
-    reason = "for tests and measurements, of which not each uses all of it"
-)]
+#![allow(clippy::disallowed_methods, dead_code, missing_docs, reason = "not every test uses all of it")]
 
 use std::{
     fs::File,
@@ -27,43 +22,27 @@ const PASSWORD_IN_URL: &str = "a%20p%40ss%2Fword";
 const SMALL: &[&str] = &["--innodb-log-file-size=4M", "--innodb-data-file-path=ibdata1:4M:autoextend"];
 /// In another country: no date of ours may depend on where the database is.
 const ELSEWHERE: &[&str] = &["--default-time-zone=-07:00"];
-/// What AtomJump's tables need, and a log that is synced to disk once a second.
-const ATOMJUMP: &[&str] =
-    &["--innodb-flush-log-at-trx-commit=2", "--sql-mode=", "--default-time-zone=+00:00"];
 
 pub struct MariaDb {
     dir: TempDir,
     port: u16,
-    /// Settings that its files are made with, and those that it only runs with.
-    settings: [&'static [&'static str]; 2],
     server: Option<Child>,
 }
 
 impl MariaDb {
     /// A folder with a server's own tables, and no server yet.
     pub fn prepare() -> Self {
-        Self::prepare_with([SMALL, ELSEWHERE])
-    }
-
-    fn prepare_with(settings: [&'static [&'static str]; 2]) -> Self {
         let dir = tempfile::tempdir().unwrap();
         let port = loop_local::free_ports(1, &[]).unwrap()[0];
         let mut install = Command::new("mariadb-install-db");
         install.args(["--no-defaults", "--auth-root-authentication-method=normal", "--skip-test-db"]);
-        install.args(settings[0]).arg(own_tmp(dir.path()));
+        install.args(SMALL).arg(own_tmp(dir.path()));
         run(install.arg(data(dir.path())).arg(format!("--user={}", user())));
-        Self { dir, port, settings, server: None }
+        Self { dir, port, server: None }
     }
 
     pub fn start() -> Self {
         let mut database = Self::prepare();
-        database.start_again();
-        database
-    }
-
-    /// One with files of the usual size, as AtomJump has it, for measurements.
-    pub fn start_stock() -> Self {
-        let mut database = Self::prepare_with([&[], ATOMJUMP]);
         database.start_again();
         database
     }
@@ -74,7 +53,7 @@ impl MariaDb {
         let log = File::options().create(true).append(true).open(dir.join("log")).unwrap();
         let mut server = Command::new(program("mariadbd"));
         server.args(["--no-defaults", "--bind-address=127.0.0.1", "--skip-name-resolve"]);
-        server.args(self.settings.concat());
+        server.args(SMALL).args(ELSEWHERE);
         server
             .arg(own_tmp(dir))
             .arg(data(dir))

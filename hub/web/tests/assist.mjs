@@ -141,7 +141,7 @@ function pair(gives = source()) {
   assert.deepEqual(read(written), { word: known });
 }
 
-{ // What `benches/node/encodings.mjs` compares goes out as what is the shortest: words as protocol buffers, and objects packed.
+{ // Data goes out in its shortest encoding: words as protocol buffers, and objects packed.
   const said = { action: 'transferring_resource', hash: 'ab'.repeat(32), size: 300_000, isPacked: true };
   const page = { res: Array.from({ length: 20 }, (_, at) => ({ id: 2868 - at, text: `Who brings tea for ${at} people?`, whisper: false })) };
   for (const [ours, ...others] of [

@@ -1,4 +1,4 @@
-//! A rolling upgrade, as the operators' guide describes it: hubs and peers of another version become those that were built last, one by
+//! A rolling upgrade, as the operators' guide describes it: hubs and peers of 1.0.0 or later become those that were built last, one by
 //! one, while people write. Old and new hubs lead in turn. One hub goes back, as it may while another one is old.
 
 use std::{
@@ -86,7 +86,7 @@ async fn main() -> Result<()> {
     // First old peers alone, then beside new ones.
     let mut written = Vec::new();
     for (seed, peer) in (0..).zip(peers) {
-        written.push(write_by_new_rules(&system, seed).await?);
+        written.push(write_hard_texts(&system, seed).await?);
         starts_anew(&mut system, peer).await?;
     }
     for (forum, texts) in &written {
@@ -103,8 +103,8 @@ async fn main() -> Result<()> {
     Ok(())
 }
 
-/// Writes what old peers would cut or drop. It must be whole, in every copy, and no peer may be suspended for it.
-async fn write_by_new_rules(system: &System, seed: u64) -> Result<(String, Vec<String>)> {
+/// Writes long, unusual and repeated texts. They must be whole in every copy, and no peer may be suspended for them.
+async fn write_hard_texts(system: &System, seed: u64) -> Result<(String, Vec<String>)> {
     let (forum, mut texts) = (unique("ajps_rules_"), random_texts(seed, 12));
     texts.extend(["ok", "ok", "ok", "café"].map(str::to_owned));
     post_all(&system.hub(0), &forum, &texts).await?;
@@ -118,7 +118,7 @@ async fn write_by_new_rules(system: &System, seed: u64) -> Result<(String, Vec<S
     Ok((forum, texts))
 }
 
-/// Old peers compare only the beginnings of messages, and take these for repetitions.
+/// These messages differ only at their ends. No peer may take them for repetitions.
 async fn write_alike_at_once(hub: &str) -> Result<()> {
     let visitor = Visitor::arrive(hub, &unique("ajps_alike_")).await?;
     let texts = ["", " 1", " 2", " 3"].map(|end| "y".repeat(503) + end);

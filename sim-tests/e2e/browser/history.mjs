@@ -1,4 +1,4 @@
-// A forum with many messages, for the story of a long chat and for the chat page's benchmark.
+// A forum with many messages, for the story of a long chat.
 
 const WRITERS = 10;
 

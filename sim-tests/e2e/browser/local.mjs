@@ -1,4 +1,4 @@
-// Starts a system and a browser for scripts that run by themselves: the tour, the manual's pictures, benchmarks, and WebKit's story.
+// Starts a system and a browser for scripts that run by themselves: the tour, the manual's pictures, and WebKit's story.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
@@ -83,9 +83,3 @@ export async function withBrowser(use) {
 export function withHub(programs, use) {
   return withFolder((data) => withSystem(programs, data, ['--hubs', '1', '--peers', '1'], (link) => use(link.origin)));
 }
-
-/**
- * @param {string} programs
- * @param {(hub: string, browser: Browser) => Promise<void>} use
- */
-export const withHubAndBrowser = (programs, use) => withHub(programs, (hub) => withBrowser((browser) => use(hub, browser)));

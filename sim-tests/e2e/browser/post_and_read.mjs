@@ -1,4 +1,4 @@
-// What Ann posts through hub 1, Ben is pushed through hub 3. `load watch` measures how soon.
+// What Ann posts through hub 1, Ben is pushed through hub 3.
 import assert from 'node:assert/strict';
 
 const ROUNDS = 5;

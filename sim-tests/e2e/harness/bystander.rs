@@ -51,7 +51,7 @@ impl Bystander {
         Ok(self.work.await?)
     }
 
-    /// Stops; panics unless every message was taken and found at the first attempt. `load overload` measures the latency.
+    /// Stops; panics unless every message was taken and found at the first attempt.
     pub async fn assert_undisturbed(self) -> Result<()> {
         let met = self.finish().await?;
         println!(

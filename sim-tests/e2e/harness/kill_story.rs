@@ -56,7 +56,7 @@ async fn write_while_killing(system: &mut System, load: &Load, victims: Victims)
     for who in &killed {
         system.cluster.kill(*who).await?;
     }
-    // The victims stay dead, so the writers finish only if others take over. `load gap` measures how soon.
+    // The victims stay dead, so the writers finish only if others take over. `make performance` measures how soon.
     let promises = writing.finish().await?;
     let gap = promises.longest_gap();
     println!(

@@ -42,8 +42,7 @@ def offered(programs: Path, command: list[str]) -> dict[str, list[str]]:
 def record(programs: Path, out: Path) -> None:
     options: dict[str, list[str]] = {}
     for program in PROGRAMS:
-        if (programs / program).exists():
-            options |= offered(programs, [program])
+        options |= offered(programs, [program])
     lines = ",\n".join(f" {json.dumps(command)}: {json.dumps(listed)}" for command, listed in options.items())
     (out / "options.json").write_text(f"{{\n{lines}\n}}\n")
     for program, flags in CONFIGURED.items():

@@ -71,16 +71,11 @@ def add(name: str, programs: Path, buf: Path) -> None:
         options.record(programs, out)
         answers.record(programs, work, out)
         stored.record(programs, work, out)
-        if (programs / "loop-device").exists():
-            device.record(programs, work, out)
-        if git("ls-tree", commit, "proto/examples"):
-            archive = git("archive", commit, "proto/examples", "proto/loop/p2p/v1/forum.proto")
-            (out / "clients.tar.xz").write_bytes(lzma.compress(archive))
+        device.record(programs, work, out)
+        examples = git("archive", commit, "proto/examples", "proto/loop/p2p/v1/forum.proto")
+        (out / "clients.tar.xz").write_bytes(lzma.compress(examples))
         subprocess.run(["tar", "--extract", "--directory", work], input=git("archive", commit, "proto"), check=True)
-        # Hubs and peers of format 1 are migrated, not spoken to, so only the operators' service must stay.
-        is_format_1 = not (work / "proto/loop/p2p/v1/forum.proto").exists()
-        only = ["--type", "loop.p2p.v1.AdminService"] if is_format_1 else []
-        succeed(run([buf, "build", work / "proto", *only, "--exclude-source-info", "--output", out / "proto.binpb.gz"]))
+        succeed(run([buf, "build", work / "proto", "--exclude-source-info", "--output", out / "proto.binpb.gz"]))
         shutil.copytree(out, HERE / name, dirs_exist_ok=True)
     with LIST.open("a") as listed:
         listed.write(f"{name} {commit}\n")

@@ -99,6 +99,7 @@ mod sink;
 mod site_roles;
 mod site_sockets;
 mod sites;
+mod snapshot_transfer;
 mod staff;
 mod standalone;
 mod static_files;

@@ -1,7 +1,7 @@
 //! No private text is in any byte that a volunteer receives or stores.
 //!
 //! Each volunteer talks to the hub without TLS, through a wire that keeps all bytes. One of them runs a real PHP server.
-//! `OLD_PROGRAMS=DIR` has another one run the peer of an earlier release; `make private` does that.
+//! `OLD_PROGRAMS=DIR` has another one run the peer of a release, 1.0.0 or later; `make private` does that.
 //!
 //! The markers consist of small letters, so they look the same in a form, in JSON, in markup and in SQL. Public controls show that
 //! neither records, nor requests, nor copies are compressed or encoded in a way that would hide a marker.

@@ -1,6 +1,6 @@
 //! A server with every kind of record is lost twice while people write, and comes back from volunteers of whom most are of no help.
 //!
-//! `OLD_PROGRAMS=DIR` has one of them run the peer of an earlier release; `make loss` does that.
+//! `OLD_PROGRAMS=DIR` has one of them run the peer of a release, 1.0.0 or later; `make loss` does that.
 
 use std::{collections::BTreeSet, env, fs, path::Path, time::Duration};
 

@@ -4,11 +4,12 @@ import { connect } from 'node:net';
 
 /**
  * @typedef {object} Expectations
+ * @property {number} [connections] So many requests are under way at once.
  * @property {number} [bytesMin] A shorter body is an error.
  * @property {() => void} [onSlowDown] If given, a request is sent again when the hub refuses it with `Retry-After`.
  */
 
-const CONNECTIONS = 32;
+export const CONNECTIONS = 32;
 const ANSWER_MS_MAX = 60_000;
 
 /** @param {number} visitor */
@@ -107,13 +108,14 @@ const sendInTurn = (port, next, { bytesMin = 0, onSlowDown }) => new Promise((re
 });
 
 /**
- * Sends requests over 32 connections, and returns the milliseconds of each. It speaks HTTP itself, because Node's client would take half
- * a processor.
+ * Sends requests over several connections, and returns the milliseconds of each. It speaks HTTP itself, because Node's client would take
+ * half a processor.
  * @param {number[]} ports
  * @param {() => string | undefined} next Returns the next request, or nothing to end a connection.
  * @param {Expectations} expectations
  */
 export async function sendAll(ports, next, expectations = {}) {
-  const connections = Array.from({ length: CONNECTIONS }, (_, at) => sendInTurn(ports[at % ports.length], next, expectations));
+  const length = expectations.connections ?? CONNECTIONS;
+  const connections = Array.from({ length }, (_, at) => sendInTurn(ports[at % ports.length], next, expectations));
   return (await Promise.all(connections)).flat();
 }
