@@ -199,11 +199,14 @@ pub fn import(dir: &Path, what: Import) -> anyhow::Result<(String, bool)> {
     fs::metadata(&from)
         .map_err(|error| paths::explain(&from, &error))
         .with_context(|| format!("cannot read {}", from.display()))?;
-    let mut options = ImportOptions::default();
-    options.zone = time_zone.unwrap_or_default();
-    options.is_zone_unknown = time_zone.is_none();
-    options.refuses_warnings = !accept_warnings;
-    (options.database, options.encoding, options.repair_text) = (database, encoding, repair_text);
+    let options = ImportOptions {
+        zone: time_zone.unwrap_or_default(),
+        database,
+        encoding,
+        repair_text,
+        is_zone_unknown: time_zone.is_none(),
+        refuses_warnings: !accept_warnings,
+    };
     let backend = open(dir)?;
     let watched = Watched(bar(1, "reading"));
     let taken = backend.import_with(&from, &options, &watched);

@@ -9,7 +9,7 @@ use std::{
 };
 
 use data_encoding::HEXLOWER_PERMISSIVE;
-use loop_net::{io::Io, private_file};
+use loop_net::{io::Io, private_file, settings};
 use loop_proto::ids::PeerId;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
@@ -120,8 +120,9 @@ impl Identity {
             return Ok(None);
         };
         let corrupt = |reason: &str| IdentityError::Corrupt { path: path.clone(), reason: reason.to_owned() };
+        let text = settings::decode(text.as_bytes()).map_err(|error| corrupt(&error.to_string()))?;
         // serde's own message could quote the secret.
-        let stored: Stored = serde_json::from_str(text.trim_start_matches('\u{feff}'))
+        let stored: Stored = serde_json::from_str(&text)
             .map_err(|error| corrupt(&format!("line {} is malformed", error.line())))?;
         let secret =
             PeerSecret::from_hex(&stored.secret).ok_or_else(|| corrupt("its secret is not 64 hex digits"))?;

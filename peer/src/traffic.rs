@@ -10,7 +10,7 @@ use std::{
     task::{Context, Poll, ready},
 };
 
-use chrono::{DateTime, Datelike, Months, NaiveTime};
+use jiff::{Timestamp, civil::Date, tz::Offset};
 use loop_net::io::BoxedConnection;
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
@@ -59,7 +59,7 @@ impl MonthlyTraffic {
     /// Says that the peer pauses, or soon will; `None`: it is far from that.
     pub fn warning(&self) -> Option<String> {
         let (used, limit) = (Size(self.bytes), Size(self.limit));
-        let until = DateTime::from_timestamp_millis(i64::try_from(self.ends_at_ms).ok()?)?.date_naive();
+        let until = date_at(self.ends_at_ms)?;
         if !self.is_spent() {
             let soon = || {
                 format!(
@@ -74,11 +74,16 @@ impl MonthlyTraffic {
     }
 }
 
+/// Returns the date in UTC, or `None` beyond the calendar's end.
+fn date_at(unix_ms: u64) -> Option<Date> {
+    let at = Timestamp::from_millisecond(i64::try_from(unix_ms).ok()?).ok()?;
+    Some(Offset::UTC.to_datetime(at).date())
+}
+
 fn next_month_ms(now_ms: u64) -> u64 {
     let next = || {
-        let today = DateTime::from_timestamp_millis(i64::try_from(now_ms).ok()?)?.date_naive();
-        let first = today.with_day(1)?.checked_add_months(Months::new(1))?;
-        u64::try_from(first.and_time(NaiveTime::MIN).and_utc().timestamp_millis()).ok()
+        let first = date_at(now_ms)?.last_of_month().tomorrow().ok()?;
+        u64::try_from(Offset::UTC.to_timestamp(first.into()).ok()?.as_millisecond()).ok()
     };
     next().unwrap_or(u64::MAX)
 }
@@ -194,8 +199,8 @@ mod tests {
     use super::*;
 
     fn ms(time: &str) -> u64 {
-        let time = DateTime::parse_from_rfc3339(&format!("{time}:00:00Z")).unwrap();
-        time.timestamp_millis().try_into().unwrap()
+        let time: Timestamp = format!("{time}:00:00Z").parse().unwrap();
+        time.as_millisecond().try_into().unwrap()
     }
 
     #[test]

@@ -9,7 +9,9 @@ use crate::v1::{InvitationInfo, InvitationStatus, PeerInfo, PeerState, StatusRep
 /// A cluster as one hub reports it at one moment.
 #[derive(Clone, Default)]
 pub struct Snapshot {
+    /// The hub's report on the cluster.
     pub status: StatusReply,
+    /// The peers, by their ids.
     pub peers: BTreeMap<u32, PeerInfo>,
     /// The recent moves of forums, by the ids of their invitations.
     pub moves: BTreeMap<u64, InvitationInfo>,
@@ -17,37 +19,62 @@ pub struct Snapshot {
 
 /// One difference between two snapshots.
 pub enum Change<'a> {
+    /// This hub has become the leader, or no hub leads.
     Leader(Option<u64>),
     /// The reporting hub has stopped serving. The text is its most urgent problem.
     NotServing(Option<&'a str>),
+    /// The reporting hub serves again.
     Serving,
     /// This many forums have no live copy, while none lacked one before.
     ForumsLost(u64),
+    /// Every forum has a live copy again.
     ForumsBack,
     /// This many forums have a gap, which is more than before.
     GapsOpened(u64),
+    /// The last gap has been closed.
     GapsClosed,
+    /// The hub with this id has changed.
     Hub(u64, HubChange),
+    /// The peer with this id has changed.
     Peer(u32, PeerChange<'a>),
+    /// A forum has begun to move.
     MoveBegun(&'a InvitationInfo),
+    /// A move has ended, with or without success.
     MoveEnded(&'a InvitationInfo),
 }
 
+/// What has happened to a hub.
 #[derive(Clone, Copy)]
 pub enum HubChange {
+    /// It has become a member of the cluster.
     Joined,
+    /// It has become unreachable.
     Lost,
+    /// It is reachable again.
     Back,
+    /// It has ceased to be a member.
     Left,
 }
 
+/// What has happened to a peer.
 #[derive(Clone, Copy)]
 pub enum PeerChange<'a> {
+    /// It is new.
     Joined,
+    /// It has lost its connection.
     Away,
-    Back { hub: u64 },
+    /// It is connected again.
+    Back {
+        /// The hub to which it has connected.
+        hub: u64,
+    },
+    /// It has entered this state.
     State(PeerState),
-    Suspended { breach: &'a str },
+    /// The hubs have suspended it.
+    Suspended {
+        /// What it has done wrong.
+        breach: &'a str,
+    },
 }
 
 /// Returns whether a move has not ended yet.
@@ -56,6 +83,7 @@ pub fn is_under_way(info: &InvitationInfo) -> bool {
 }
 
 impl Snapshot {
+    /// Collects the answers of one hub.
     pub fn new(status: StatusReply, peers: Vec<PeerInfo>, moves: Vec<InvitationInfo>) -> Self {
         Self {
             status,

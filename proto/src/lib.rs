@@ -26,7 +26,6 @@ pub mod pieces;
 pub mod plugins;
 pub mod problems;
 pub mod rate_limit;
-pub mod refusal;
 mod rotation;
 pub mod session;
 pub mod shown;

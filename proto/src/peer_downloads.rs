@@ -25,7 +25,6 @@ const KINDS: [(&str, &str, &str); 11] = [
 
 /// One of these files.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct PeerDownload {
     /// What it is for, such as `deb-arm64`.
     pub kind: &'static str,

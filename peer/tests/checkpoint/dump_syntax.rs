@@ -116,10 +116,12 @@ fn encodings_give_the_same_rows() {
         ("CR", dump().replace('\n', "\r").into_bytes()),
         ("UTF-16LE", utf16(&windows, u16::to_le_bytes)),
         ("UTF-16BE", utf16(&windows, u16::to_be_bytes)),
-        ("UTF-16LE without a BOM", utf16(&dump(), u16::to_le_bytes)),
     ] {
         Import::of_bytes(bytes, &[]).assert_same(&reference, "", case);
     }
+    let unmarked = utf16(&dump(), u16::to_le_bytes);
+    Import::of_bytes(&unmarked, &[]).assert_refused(&["without a byte order mark", "--encoding utf-16le"]);
+    Import::of_bytes(&unmarked, &["--encoding", "utf-16le"]).assert_same(&reference, "", "unmarked");
     let latin1 = WINDOWS_1252.encode(&dump()).0.into_owned();
     Import::of_bytes(&latin1, &["--encoding", "latin1"]).assert_same(&reference, "", "named");
     Import::of_bytes(&latin1, &[]).assert_refused(&["not valid UTF-8", "--encoding"]);

@@ -2,10 +2,7 @@
 //!
 //! The anchor's work stream stays the usual way. Whatever the shortcut does not take at once is asked on that stream.
 
-use std::{
-    panic::{RefUnwindSafe, UnwindSafe},
-    sync::Arc,
-};
+use std::sync::Arc;
 
 use loop_proto::v1;
 use parking_lot::Mutex;
@@ -25,10 +22,6 @@ pub struct DirectRead {
 /// The place where a hub and its anchor meet. Clones share it.
 #[derive(Clone, Debug, Default)]
 pub struct DirectReads(Arc<Mutex<Option<Listener>>>);
-
-// A peer's released settings hold this, and are unwind-safe. A panic cannot leave it half changed, because the listener is replaced whole.
-impl UnwindSafe for DirectReads {}
-impl RefUnwindSafe for DirectReads {}
 
 #[derive(Debug)]
 struct Listener {

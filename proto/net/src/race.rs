@@ -13,6 +13,7 @@ pub struct Race<F> {
 }
 
 impl<F: Future> Race<F> {
+    /// Returns an empty race, in which at most `running_max` requests run at once.
     pub fn new(running_max: usize) -> Self {
         Self { waiting: VecDeque::new(), running: FuturesUnordered::new(), running_max }
     }

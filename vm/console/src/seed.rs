@@ -17,7 +17,7 @@ const WRAPPED_LINES_MAX: usize = 8;
 pub const BYTES_MAX: usize = 64 * 1024;
 
 /// Settings of the peer that can be left beside the join string, by their names in its own configuration file.
-pub const KEYS: [&str; 10] = [
+pub const KEYS: [&str; 11] = [
     "name",
     "owner",
     "network",
@@ -28,12 +28,8 @@ pub const KEYS: [&str; 10] = [
     "quiet-hours",
     "max-forums",
     "max-forum-size",
+    "max-traffic",
 ];
-
-/// All such settings. The length of [`KEYS`] is a part of its released type.
-pub(crate) fn keys() -> impl Iterator<Item = &'static str> {
-    KEYS.into_iter().chain(["max-traffic"])
-}
 
 /// A join string and what else was said.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -57,10 +53,10 @@ pub enum NotASeed {
     #[error("there is no join string in it")]
     Nothing,
     /// No text, or far too much.
-    #[error("it is not a text of a few lines")]
+    #[error("it is not a text of a few lines in UTF-8, or in UTF-16 with a byte order mark")]
     NoText,
     /// A key that says nothing here.
-    #[error("line {line}: `{key}` is no setting; there are join, {}", keys().collect::<Vec<_>>().join(", "))]
+    #[error("line {line}: `{key}` is no setting; there are join, {}", KEYS.join(", "))]
     UnknownKey {
         /// Which line, from 1.
         line: usize,
@@ -108,7 +104,7 @@ pub fn parse(bytes: &[u8]) -> Result<Option<Seed>, NotASeed> {
         let (key, value) = key_and_value(line).unwrap_or_else(|| ("join".to_owned(), line));
         let twice = |key: &str| NotASeed::Twice { line: at, key: key.to_owned() };
         // A line from a mail has a label of its own, such as `Link:`.
-        let is_labelled = !keys().any(|known| known == key) && matches!(JoinCode::read(value), Ok(Some(_)));
+        let is_labelled = !KEYS.contains(&key.as_str()) && matches!(JoinCode::read(value), Ok(Some(_)));
         if key == "join" || is_labelled {
             let (value, more) = unwrapped(value, lines.clone().map(|(_, line)| line));
             lines.by_ref().take(more).for_each(drop);
@@ -118,7 +114,7 @@ pub fn parse(bytes: &[u8]) -> Result<Option<Seed>, NotASeed> {
             }
             continue;
         }
-        let Some(known) = keys().find(|known| *known == key) else {
+        let Some(known) = KEYS.into_iter().find(|known| *known == key) else {
             return Err(NotASeed::UnknownKey { line: at, key: key.chars().take(40).collect() });
         };
         if settings.iter().any(|(said, _)| *said == known) {
@@ -157,7 +153,7 @@ fn is_ours(line: &str, is_in_own_block: &mut bool) -> bool {
     }
     *is_in_own_block = line.trim_end() == OWN_BLOCK;
     key_and_value(line)
-        .is_some_and(|(key, value)| !value.is_empty() && (key == "join" || keys().any(|known| known == key)))
+        .is_some_and(|(key, value)| !value.is_empty() && (key == "join" || KEYS.contains(&key.as_str())))
 }
 
 /// `name = attic`, `name: attic`; `hub:9080/t` is neither, for want of a blank after the colon.

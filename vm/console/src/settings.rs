@@ -9,7 +9,7 @@ use std::{
 
 use loop_peer::config::{ConfigError, Flags, HubAddr, JoinToken, Settings};
 
-use super::seed::{Seed, keys};
+use super::seed::{KEYS, Seed};
 
 /// Its name in its folder.
 const FILE: &str = "peer.toml";
@@ -89,7 +89,7 @@ pub(crate) fn redirect(
 /// Notes what outlasts a join string: what the volunteer lets the peer have. The name does not, because this may be the copy of another
 /// machine.
 fn leave(folder: &Path, mut said: toml::Table) {
-    said.retain(|key, _| key != "name" && keys().any(|known| known == key));
+    said.retain(|key, _| key != "name" && KEYS.contains(&key));
     // Without it the usual limits hold.
     let _ = write_synced(&folder.join(LEFT), &said.to_string());
 }
@@ -191,7 +191,7 @@ mod tests {
     #[test]
     fn every_setting_that_can_be_left_is_one_of_the_peers() {
         let folder = tempfile::tempdir().unwrap();
-        for key in keys() {
+        for key in KEYS {
             let value = match key {
                 "name" | "owner" | "network" => "x",
                 "quiet-hours" => "18:00-23:00 Europe/Berlin",

@@ -23,11 +23,13 @@ use crate::{
 
 impl<I: Read, O: Write, E: Write> Run<I, O, E> {
     pub(super) async fn move_in(&mut self, args: &MoveInArgs) -> Result<(), AdminError> {
-        let mut options = ImportOptions::default();
-        options.zone = args.time_zone;
-        options.database.clone_from(&args.database);
-        options.encoding = args.encoding;
-        options.repair_text = args.repair_text;
+        let options = ImportOptions {
+            zone: args.time_zone,
+            database: args.database.clone(),
+            encoding: args.encoding,
+            repair_text: args.repair_text,
+            ..ImportOptions::default()
+        };
         let job = MoveIn {
             dump: &args.dump,
             images: args.images.as_deref(),

@@ -4,9 +4,10 @@ use http::{
     HeaderValue, Method, StatusCode,
     header::{ALLOW, CONTENT_TYPE, RETRY_AFTER, WWW_AUTHENTICATE},
 };
-use loop_proto::{credentials::CHALLENGE, refusal};
+use loop_proto::credentials::CHALLENGE;
 use serde_json::json;
 use tonic::{Code, Status};
+use tonic_types::StatusExt;
 
 use crate::{
     answer::{self, Answer},
@@ -67,7 +68,7 @@ pub fn of(refused: &Status) -> Answer {
         Code::ResourceExhausted => (StatusCode::TOO_MANY_REQUESTS, "RESOURCE_EXHAUSTED"),
         _ => (StatusCode::SERVICE_UNAVAILABLE, "UNAVAILABLE"),
     };
-    let code = refusal::reason(refused.details()).unwrap_or_else(|| name.to_owned());
+    let code = refused.get_details_error_info().map_or_else(|| name.to_owned(), |info| info.reason);
     // HTTP tells more cases apart than gRPC does.
     let status = match code.as_str() {
         "NOT_AUTHOR" | "HELD" => StatusCode::FORBIDDEN,

@@ -1,14 +1,19 @@
 //! Why a program is not served, as gRPC says it, and when it is worth another try.
 
+use std::time::Duration;
+
 use http::Response;
 use loop_atomjump::{FieldError, RevisionError};
-use loop_proto::{credentials::CHALLENGE, refusal, sites::Denial};
+use loop_proto::{credentials::CHALLENGE, sites::Denial};
 use tonic::{Code, Status, metadata::MetadataMap};
+use tonic_types::{ErrorDetail, ErrorInfo, RetryInfo, StatusExt};
 
 use crate::gateway::{AccessRefusal, CallError, ForumError, MessageError, SiteError};
 
 /// When to try again, milliseconds. Clients that retry by themselves keep to it.
 pub const RETRY: &str = "grpc-retry-pushback-ms";
+/// Tells our reasons from those of other services.
+const DOMAIN: &str = "loop.p2p.v1";
 
 /// The refusal of a call in a forum.
 pub fn refused(error: &ForumError) -> Status {
@@ -108,12 +113,13 @@ pub fn over() -> Status {
 
 /// In a sentence for people, and in a word for programs.
 pub fn told(code: Code, why: String, reason: &str, retry_after_s: Option<u64>) -> Status {
-    let details = refusal::details(code.into(), &why, reason, retry_after_s);
+    let mut details = vec![ErrorDetail::from(ErrorInfo::new(reason, DOMAIN, []))];
     let mut metadata = MetadataMap::new();
     if let Some(seconds) = retry_after_s {
+        details.push(RetryInfo::new(Some(Duration::from_secs(seconds))).into());
         metadata.insert(RETRY, (seconds * 1000).into());
     }
-    Status::with_details_and_metadata(code, why, details.into(), metadata)
+    Status::with_error_details_vec_and_metadata(code, why, details, metadata)
 }
 
 /// The status of HTTP that an answer would have there, for what is counted: a bound is mostly reached by who is too fast. A stream's is known
@@ -124,5 +130,20 @@ pub fn class<B>(answer: &Response<B>) -> u16 {
         Some(Code::Unavailable) => 503,
         Some(Code::ResourceExhausted) => 429,
         Some(_) => 400,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn other_libraries_read_the_reason_and_when_to_try_again() {
+        // As Python writes it.
+        let error =
+            b"\x0a\x28type.googleapis.com/google.rpc.ErrorInfo\x12\x16\x0a\x07NO_PEER\x12\x0bloop.p2p.v1";
+        let retry = b"\x0a\x28type.googleapis.com/google.rpc.RetryInfo\x12\x04\x0a\x02\x08\x05";
+        let all = [&b"\x08\x0e\x12\x02no\x1a\x42"[..], error, b"\x1a\x30", retry].concat();
+        assert_eq!(told(Code::Unavailable, "no".to_owned(), "NO_PEER", Some(5)).details(), all);
     }
 }

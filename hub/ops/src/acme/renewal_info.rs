@@ -4,8 +4,8 @@
 
 use std::{ops::Range, time::Duration};
 
-use chrono::DateTime;
 use instant_acme::{CertificateIdentifier, Error};
+use jiff::Timestamp;
 use serde_json::Value;
 use yasna::{Tag, tags::TAG_INTEGER};
 
@@ -43,8 +43,8 @@ impl RenewalInfo {
 
 fn window(info: &Value) -> Option<Range<u64>> {
     let second = |name: &str| {
-        let time = DateTime::parse_from_rfc3339(info["suggestedWindow"][name].as_str()?).ok()?;
-        u64::try_from(time.timestamp()).ok()
+        let time: Timestamp = info["suggestedWindow"][name].as_str()?.parse().ok()?;
+        u64::try_from(time.as_second()).ok()
     };
     Some(second("start")?..second("end")?).filter(|window| !window.is_empty())
 }

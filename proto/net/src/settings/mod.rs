@@ -17,4 +17,4 @@ pub use arguments::{parse, parse_from, process_variable};
 pub use file::from_toml_except;
 pub use file::{SyntaxError, from_json, from_toml, port};
 pub use size::parse_bytes;
-pub use text::{decode, read_text};
+pub use text::{decode, decode_lossy, read_text};

@@ -215,12 +215,20 @@ fn json_may_have_comments_trailing_commas_and_curly_quotes() {
 #[test]
 fn text_is_decoded_or_its_encoding_is_named() {
     let text = "# Jürgen\r\ncount = 7";
-    for marked in [text.to_owned(), format!("\u{feff}{text}")] {
-        let utf_16 = |bytes: fn(u16) -> [u8; 2]| marked.encode_utf16().flat_map(bytes).collect::<Vec<u8>>();
-        for bytes in [marked.clone().into_bytes(), utf_16(u16::to_le_bytes), utf_16(u16::to_be_bytes)] {
-            assert_eq!(decode(&bytes).unwrap(), text);
+    let marked = format!("\u{feff}{text}");
+    let utf_16 =
+        |text: &str, unit: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(unit).collect::<Vec<u8>>();
+    assert_eq!(decode(text.as_bytes()).unwrap(), text);
+    assert_eq!(decode(marked.as_bytes()).unwrap(), text);
+    for unit in [u16::to_le_bytes, u16::to_be_bytes] {
+        for decoder in [decode, decode_lossy] {
+            assert_eq!(decoder(&utf_16(&marked, unit)).unwrap(), text);
+            assert!(
+                decoder(&utf_16(text, unit)).unwrap_err().to_string().contains("without a byte order mark")
+            );
         }
     }
+    assert_eq!(decode_lossy(b"J\xfcrgen").unwrap(), "J\u{fffd}rgen");
     let refused = |bytes: &[u8]| decode(bytes).unwrap_err().to_string();
     assert_eq!(refused(b"\nname = 'J\xfcrgen'"), "line 2 is not UTF-8: save the file as UTF-8");
     assert!(refused(b"{\\rtf1").contains("plain text") && refused(b"\xff\xfe\0\0").contains("UTF-32"));

@@ -2,7 +2,7 @@
 
 use std::{io, path::Path};
 
-use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE};
+use encoding_rs::UTF_8;
 
 /// Settings are some lines; a longer file is something else.
 const BYTES_MAX: u64 = 1 << 20;
@@ -12,17 +12,10 @@ pub fn read_text(path: &Path) -> io::Result<String> {
     decode(&crate::paths::read(path, BYTES_MAX)?)
 }
 
-/// UTF-8 or UTF-16, with or without a byte order mark. Code pages cannot be told apart, so they are refused.
+/// Decodes UTF-8, or UTF-16 that begins with a byte order mark. Code pages cannot be told apart, so they are refused.
 pub fn decode(bytes: &[u8]) -> io::Result<String> {
-    let (encoding, mark) = match bytes {
-        [0xff, 0xfe, 0, 0, ..] | [0, 0, 0xfe, 0xff, ..] => {
-            return Err(invalid("it is saved as UTF-32: save it as UTF-8".into()));
-        }
-        [1..=0x7f, 0, _, 0, ..] => (UTF_16LE, 0),
-        [0, 1..=0x7f, 0, ..] => (UTF_16BE, 0),
-        _ => Encoding::for_bom(bytes).unwrap_or((UTF_8, 0)),
-    };
-    let (text, is_malformed) = encoding.decode_without_bom_handling(&bytes[mark..]);
+    let (text, encoding, is_malformed) = UTF_8.decode(bytes);
+    refuse_wide_characters(&text)?;
     if is_malformed {
         let line = text.split(char::REPLACEMENT_CHARACTER).next().unwrap_or_default().split('\n').count();
         return Err(invalid(format!("line {line} is not {}: save the file as UTF-8", encoding.name())));
@@ -31,6 +24,22 @@ pub fn decode(bytes: &[u8]) -> io::Result<String> {
         return Err(invalid("it is saved as rich text (RTF): save it as plain text".into()));
     }
     Ok(text.into_owned())
+}
+
+/// Decodes like [`decode`], but replaces malformed bytes. It suits formats such as PEM, in which only ASCII has a meaning.
+pub fn decode_lossy(bytes: &[u8]) -> io::Result<String> {
+    let (text, ..) = UTF_8.decode(bytes);
+    refuse_wide_characters(&text)?;
+    Ok(text.into_owned())
+}
+
+/// UTF-32, and UTF-16 without a mark, decode without an error, but they leave zeros beside each ASCII character.
+fn refuse_wide_characters(text: &str) -> io::Result<()> {
+    if text.chars().take(2).any(|character| character == '\0') {
+        let why = "it is saved as UTF-16 without a byte order mark or as UTF-32, or it is no text: save it as UTF-8";
+        return Err(invalid(why.into()));
+    }
+    Ok(())
 }
 
 fn invalid(why: String) -> io::Error {

@@ -115,10 +115,8 @@ impl CertificateFiles {
 
     fn read(&self) -> Result<Texts, String> {
         let read = |path: &Path| {
-            let bytes =
-                paths::read(path, BYTES_MAX).map_err(|error| format!("{}: {error}", path.display()))?;
-            // A byte order mark would hide the first certificate of a chain.
-            Ok::<_, String>(crate::settings::decode(&bytes).map_or(bytes, String::into_bytes))
+            let text = paths::read(path, BYTES_MAX).and_then(|bytes| crate::settings::decode_lossy(&bytes));
+            text.map(String::into_bytes).map_err(|error| format!("{}: {error}", path.display()))
         };
         Ok((read(&self.certificate)?, read(&self.key)?))
     }

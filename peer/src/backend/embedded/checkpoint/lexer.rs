@@ -156,7 +156,7 @@ impl<R: Read> Lexer<R> {
         loop {
             let Some(byte) = self.peek()? else { return Ok(Token::End) };
             match byte {
-                // A byte order mark, which editors put before a text.
+                // A checkpoint may come here undecoded, and a dump that was joined from several files has a mark before each.
                 0xef if (self.offset() == 0 || self.is_dump) && self.begins_with(BYTE_ORDER_MARK)? => {
                     self.at += BYTE_ORDER_MARK.len();
                 }

@@ -7,6 +7,7 @@ use std::{
 };
 
 use data_encoding::HEXLOWER;
+use loop_net::settings::decode_lossy;
 use sha2::{Digest, Sha256};
 
 use super::compression::invalid;
@@ -21,15 +22,15 @@ const REMEDY: &str = "take it from another copy, or import the other files one b
 /// Fails if a listed file that is `expected` in the folder is missing or damaged.
 pub fn verify(folder: &Path, expected: fn(&Path) -> bool) -> io::Result<()> {
     let is_backup = folder.join(CONTENTS).exists();
+    let damaged_list = || invalid(format!("{SUMS} is damaged: {REMEDY}"));
     let sums = match fs::read(folder.join(SUMS)) {
-        Ok(sums) => String::from_utf8_lossy(&sums).into_owned(),
+        Ok(sums) => decode_lossy(&sums).map_err(|_| damaged_list())?,
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
         Err(_) if is_backup => return Err(invalid(format!("{SUMS} of this backup is missing: {REMEDY}"))),
         Err(_) => return Ok(()),
     };
-    let damaged_list = || invalid(format!("{SUMS} is damaged: {REMEDY}"));
     let mut lists_contents = false;
-    for line in sums.trim_start_matches('\u{feff}').lines().filter(|line| !line.trim().is_empty()) {
+    for line in sums.lines().filter(|line| !line.trim().is_empty()) {
         let (sum, name) = line.split_once("  ").or_else(|| line.split_once(" *")).ok_or_else(damaged_list)?;
         lists_contents |= Path::new(name).ends_with(CONTENTS);
         if !expected(Path::new(name)) {

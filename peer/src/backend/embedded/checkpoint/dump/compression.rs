@@ -30,6 +30,11 @@ impl Peeked {
     pub fn head(&self) -> &[u8] {
         self.0.get_ref().0.get_ref()
     }
+
+    /// Drops so many of the first bytes. Nothing may have been read yet.
+    pub fn skip(&mut self, bytes: usize) {
+        self.0.get_mut().0.get_mut().drain(..bytes);
+    }
 }
 
 impl Read for Peeked {

@@ -2,7 +2,7 @@
 
 use std::io::{self, BufRead, BufReader, Cursor, Read};
 
-use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8, UTF_16BE, UTF_16LE};
+use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8};
 
 use super::{
     super::format::MARK,
@@ -13,7 +13,7 @@ use super::{
 
 /// The text of a file.
 pub struct Text {
-    /// Its bytes.
+    /// Its bytes, without a byte order mark.
     pub bytes: Peeked,
     /// The encoding from which they were converted to UTF-8, if they were.
     pub converted_from: Option<&'static Encoding>,
@@ -23,7 +23,7 @@ impl Text {
     /// Whether it is a checkpoint of ours, and not a dump.
     pub fn is_checkpoint(&self) -> bool {
         let head = String::from_utf8_lossy(self.bytes.head());
-        let lines = head.trim_start_matches('\u{feff}').lines().map(str::trim_start);
+        let lines = head.lines().map(str::trim_start);
         let mut comments = lines.take_while(|line| line.is_empty() || line.starts_with(['-', '#']));
         comments.any(|line| line.starts_with(MARK))
     }
@@ -31,16 +31,20 @@ impl Text {
 
 /// Opens `source`. A byte order mark overrides `encoding`.
 pub fn open_text(source: impl Read + 'static, encoding: Option<TextEncoding>) -> io::Result<Text> {
-    let bytes = decompress(source)?;
-    let converted_from =
-        detect(bytes.head()).or(encoding.map(|encoding| encoding.0)).filter(|encoding| *encoding != UTF_8);
+    let mut bytes = decompress(source)?;
     if let Some(reason) = unsupported::binary_format(bytes.head()) {
         return Err(invalid(reason));
     }
+    let named = encoding.map_or(UTF_8, |named| named.0);
+    let (encoding, mark_bytes) = Encoding::for_bom(bytes.head()).unwrap_or((named, 0));
+    bytes.skip(mark_bytes);
+
+    // UTF-8 passes unchecked, because a dump may have binary values, or declare another character set.
+    let converted_from = (encoding != UTF_8).then_some(encoding);
     let bytes = match converted_from {
         Some(encoding) => Peeked::new(Transcoder {
             source: BufReader::new(bytes),
-            decoder: Some(encoding.new_decoder()),
+            decoder: Some(encoding.new_decoder_without_bom_handling()),
             decoded: Cursor::default(),
         })?,
         None => bytes,
@@ -48,15 +52,6 @@ pub fn open_text(source: impl Read + 'static, encoding: Option<TextEncoding>) ->
     match unsupported::text_format(bytes.head()) {
         Some(reason) => Err(invalid(reason)),
         None => Ok(Text { bytes, converted_from }),
-    }
-}
-
-fn detect(head: &[u8]) -> Option<&'static Encoding> {
-    match head {
-        // SQL begins with ASCII, so UTF-16 without a byte order mark has a zero in every other byte.
-        [1..=127, 0, 1..=127, 0, ..] => Some(UTF_16LE),
-        [0, 1..=127, 0, 1..=127, ..] => Some(UTF_16BE),
-        _ => Encoding::for_bom(head).map(|(encoding, _)| encoding),
     }
 }
 

@@ -8,13 +8,12 @@ use crate::zone::Zone;
 
 /// How to read a dump.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct ImportOptions {
     /// The time zone of the dump's dates.
     pub zone: Zone,
     /// The database to read, if the dump has several with AtomJump's tables.
     pub database: Option<String>,
-    /// The file's encoding, if it is neither UTF-8 nor UTF-16.
+    /// The file's encoding, if it is not UTF-8 and has no byte order mark.
     pub encoding: Option<TextEncoding>,
     /// Whether to repair UTF-8 that was encoded twice, such as `JÃ¼rgen`.
     pub repair_text: bool,

@@ -2,6 +2,8 @@
 
 /// How to make a dump that can be read.
 pub const DUMP_AGAIN: &str = "make a dump with `mariadb-dump --complete-insert DATABASE`, or export as SQL";
+const WIDE_CHARACTERS: &str = "the file is in UTF-16 without a byte order mark, or it is no text: save it as UTF-8, or name its \
+                               encoding with --encoding utf-16le or --encoding utf-16be";
 
 /// Why a file that begins with these bytes cannot be read, if it is no text.
 pub fn binary_format(head: &[u8]) -> Option<String> {
@@ -37,8 +39,11 @@ pub fn binary_format(head: &[u8]) -> Option<String> {
 
 /// Why a text that begins with these bytes cannot be read, if it is no SQL of MySQL or MariaDB.
 pub fn text_format(head: &[u8]) -> Option<String> {
+    if let [0, ..] | [_, 0, ..] = head {
+        return Some(WIDE_CHARACTERS.to_owned());
+    }
     let head = String::from_utf8_lossy(head);
-    let head = head.trim_start_matches('\u{feff}').trim_start();
+    let head = head.trim_start();
     let format = if head.starts_with("<?xml") {
         "XML, as --xml writes it"
     } else if head.starts_with("<!") || head.starts_with("<html") {
