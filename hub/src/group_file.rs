@@ -12,7 +12,7 @@ use std::{
 use anyhow::{Context, bail, ensure};
 use data_encoding::HEXLOWER;
 use loop_hub::{
-    config::{AllOptions, HubConfig, Options, data_dir},
+    config::{HubConfig, Options, data_dir},
     recovery::{Lock, RECOVER, noted_hubs},
     run::claim_format,
 };
@@ -44,7 +44,7 @@ const HEADER: &str = "# Written by loop-hub. It holds the secrets of the group: 
 
 /// The options of the data folder; `None`: this hub keeps none there. If the file is yet to be made and `is_dry_run`, they are
 /// placeholders: nothing is written, and no code is spent.
-pub fn load(given: &AllOptions, is_dry_run: bool) -> anyhow::Result<Option<AllOptions>> {
+pub fn load(given: &Options, is_dry_run: bool) -> anyhow::Result<Option<Options>> {
     let dir = data_dir(given);
     let path = dir.join(GROUP_FILE);
     match read(given)? {
@@ -60,15 +60,15 @@ pub fn load(given: &AllOptions, is_dry_run: bool) -> anyhow::Result<Option<AllOp
     if !is_standalone && given.join_code.is_none() {
         return Ok(None);
     }
-    let made = AllOptions::from(Options {
+    let made = Options {
         standalone: given.standalone,
         node_id: (!is_standalone).then_some(1),
         group_secret: Some(given.group_secret.clone().unwrap_or_else(new_secret)),
         admin_token: Some(given.admin_token.clone().unwrap_or_else(new_secret)),
         ..Options::default()
-    });
+    };
     // A mistake in the other options must not spend the code.
-    let config = HubConfig::from_all_options(given.clone().or(made.clone()))?;
+    let config = HubConfig::try_from(given.clone().or(made.clone()))?;
     let invitation =
         given.join_code.as_deref().map(|code| Invitation::read(code, given, &config)).transpose()?;
     if is_dry_run {
@@ -84,14 +84,14 @@ pub fn load(given: &AllOptions, is_dry_run: bool) -> anyhow::Result<Option<AllOp
 }
 
 /// Stores the secrets that the operator has changed. Otherwise a start without the option would bring a leaked one back.
-fn replace_secrets(mut stored: AllOptions, given: &AllOptions, path: &Path) -> anyhow::Result<AllOptions> {
+fn replace_secrets(mut stored: Options, given: &Options, path: &Path) -> anyhow::Result<Options> {
     let former = stored.to_toml()?;
     let mut replaced = Vec::new();
     for (option, old, new) in [
-        ("--group-secret", &mut stored.released.group_secret, &given.group_secret),
-        ("--admin-token", &mut stored.released.admin_token, &given.admin_token),
-        ("--join-token", &mut stored.released.join_token, &given.join_token),
-        ("--smtp-url", &mut stored.released.smtp_url, &given.smtp_url),
+        ("--group-secret", &mut stored.group_secret, &given.group_secret),
+        ("--admin-token", &mut stored.admin_token, &given.admin_token),
+        ("--join-token", &mut stored.join_token, &given.join_token),
+        ("--smtp-url", &mut stored.smtp_url, &given.smtp_url),
     ] {
         if old.is_some() && new.is_some() && old != new {
             old.clone_from(new);
@@ -106,7 +106,7 @@ fn replace_secrets(mut stored: AllOptions, given: &AllOptions, path: &Path) -> a
     }
 
     // A start that fails for a bad option, or because the hub still runs, must not cost the only copy of a secret.
-    let config = HubConfig::from_all_options(given.clone().or(stored.clone()))?;
+    let config = HubConfig::try_from(given.clone().or(stored.clone()))?;
     let text = format!("{HEADER}{}", stored.to_toml()?);
     // The new secret may be a mistake, so the former ones stay in a file that no start reads.
     let mut former_paths =
@@ -129,9 +129,9 @@ fn replace_secrets(mut stored: AllOptions, given: &AllOptions, path: &Path) -> a
 }
 
 /// Changes the file of a hub that is running.
-pub fn change(dir: &Path, change: impl FnOnce(&mut AllOptions)) -> io::Result<()> {
+pub fn change(dir: &Path, change: impl FnOnce(&mut Options)) -> io::Result<()> {
     let path = dir.join(GROUP_FILE);
-    let mut stored = AllOptions::from_file(&path).map_err(io::Error::other)?;
+    let mut stored = Options::from_file(&path).map_err(io::Error::other)?;
     change(&mut stored);
     private_file::replace(
         &path,
@@ -142,11 +142,11 @@ pub fn change(dir: &Path, change: impl FnOnce(&mut AllOptions)) -> io::Result<()
 /// What the data folder has of the file.
 enum Stored {
     None,
-    Intact(Box<AllOptions>),
+    Intact(Box<Options>),
     Damaged(String),
 }
 
-fn read(given: &AllOptions) -> anyhow::Result<Stored> {
+fn read(given: &Options) -> anyhow::Result<Stored> {
     let dir = data_dir(given);
     let path = dir.join(GROUP_FILE);
     let damaged =
@@ -159,7 +159,7 @@ fn read(given: &AllOptions) -> anyhow::Result<Stored> {
         return Ok(if had_it && given.group_secret.is_none() { damaged("is missing") } else { Stored::None });
     }
     File::open(&path).with_context(|| format!("cannot read {}", path.display()))?;
-    Ok(match AllOptions::from_file(&path) {
+    Ok(match Options::from_file(&path) {
         Err(error) => damaged(&format!("is damaged: {error}")),
         Ok(stored)
             if stored.group_secret.is_none() && given.group_secret.is_none() && stored.join.is_none() =>
@@ -175,7 +175,7 @@ fn is_of_group(dir: &Path) -> bool {
 }
 
 /// Gives a standalone server a new file if its own is damaged, and says so. Returns whether the group secret is lost.
-pub fn replace_if_damaged(given: &AllOptions) -> anyhow::Result<bool> {
+pub fn replace_if_damaged(given: &Options) -> anyhow::Result<bool> {
     let dir = data_dir(given);
     let Stored::Damaged(damage) = read(given)? else { return Ok(false) };
     ensure!(!is_of_group(&dir), "{damage}. Replace this hub: {REPLACE}");
@@ -216,7 +216,7 @@ struct Invitation {
 
 impl Invitation {
     /// Fails unless a hub of this configuration could join by it.
-    fn read(typed: &str, given: &AllOptions, config: &HubConfig) -> anyhow::Result<Self> {
+    fn read(typed: &str, given: &Options, config: &HubConfig) -> anyhow::Result<Self> {
         if let Some(why) = wrong_link(typed) {
             bail!("--join-code: {why}");
         }
@@ -249,14 +249,14 @@ impl Invitation {
     }
 
     /// Spends the code. Only hubs that show the key in it are asked.
-    fn redeem(self, dir: &Path) -> anyhow::Result<AllOptions> {
+    fn redeem(self, dir: &Path) -> anyhow::Result<Options> {
         let path = dir.join(CLAIM_FILE);
         let claim = private_file::read(&path)?.unwrap_or_else(new_secret);
         private_file::replace(&path, claim.as_bytes())
             .with_context(|| format!("cannot write {}", path.display()))?;
         let request = v1::EnrolRequest { claimant: Sha256::digest(claim).to_vec().into() };
         let reply = Builder::new_current_thread().enable_all().build()?.block_on(self.ask(request))?;
-        let received = AllOptions::from_toml(&reply.options).context(
+        let received = Options::from_toml(&reply.options).context(
             "the group has options that this version does not know: install the version that its hubs run",
         )?;
         let mut options = received.shared();

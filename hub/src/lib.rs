@@ -4,7 +4,6 @@
 
 mod advice;
 mod api;
-mod compat;
 pub mod config;
 pub mod doctor;
 mod error;
@@ -13,7 +12,6 @@ pub mod recovery;
 pub mod run;
 mod telemetry;
 
-pub use compat::{Projection, wing_log_filter};
 pub use loop_hub_chat::uploads::helper;
 pub use loop_hub_consensus::environment;
 pub use loop_hub_fleet::{leader, mesh::news};

@@ -18,7 +18,7 @@ use anyhow::Context;
 use clap::{CommandFactory, Parser, Subcommand, ValueEnum};
 use loop_hub::{
     SECONDS,
-    config::{AllOptions, Connections, HubConfig, MemoryBudget, Options, data_dir},
+    config::{Connections, HubConfig, MemoryBudget, Options, data_dir},
     doctor,
     environment::Environment,
     helper, recovery, run,
@@ -72,7 +72,7 @@ struct Cli {
     #[arg(long, value_name = "FILE", env = "LOOP_HUB_STARTED_FILE")]
     started_file: Option<PathBuf>,
     #[command(flatten)]
-    options: AllOptions,
+    options: Options,
     /// `config.json` of node-multi-server-chat. This hub then replaces the server that --id names, and serves
     /// direct messages only
     #[arg(long, value_name = "FILE", requires = "id", help_heading = CLASSIC)]
@@ -190,7 +190,7 @@ fn try_main() -> anyhow::Result<ExitCode> {
     }
     let config = config?;
     if print_config {
-        print!("{}", config.to_all_options().to_toml().context("cannot print the configuration")?);
+        print!("{}", config.to_options().to_toml().context("cannot print the configuration")?);
         return Ok(ExitCode::SUCCESS);
     }
     log_filter::check(&config.log)?;
@@ -204,7 +204,7 @@ fn try_main() -> anyhow::Result<ExitCode> {
     if let Some(file) = &started_file {
         started_file::note(file)?;
     }
-    let mut filter = loop_hub::wing_log_filter(&config.log);
+    let mut filter = config.log.clone();
     let mut format = if config.log_json { log_filter::LogFormat::Json } else { log_filter::LogFormat::Text };
     if let Some((file, id)) = classic.filter(|_| log_format.is_some()) {
         greet_as_original(&config, file, id);
@@ -214,7 +214,7 @@ fn try_main() -> anyhow::Result<ExitCode> {
     }
     log_filter::start_log(&filter, format).with_context(|| format!("--log {:?}", config.log))?;
     log_doubts(&config.data_dir);
-    let given = flags.or(file.as_deref().map(AllOptions::from_file).transpose()?.unwrap_or_default());
+    let given = flags.or(file.as_deref().map(Options::from_file).transpose()?.unwrap_or_default());
     if started_file.is_none() && config.is_public() {
         started_file::note_by_default(&given);
     }
@@ -290,12 +290,12 @@ fn log_doubts(dir: &Path) {
 }
 
 fn recover(
-    mut options: AllOptions,
+    mut options: Options,
     file: Option<&Path>,
     request: &recovery::Request,
 ) -> anyhow::Result<ExitCode> {
     if let Some(path) = file {
-        options = options.or(AllOptions::from_file(path)?);
+        options = options.or(Options::from_file(path)?);
     }
     let dir = data_dir(&options);
     check_folder(&dir)?;
@@ -342,18 +342,18 @@ fn greet_as_original(config: &HubConfig, file: &Path, id: &str) {
 
 /// The configuration of `options` and, where they say nothing, of the file, and then of a server of the original's configuration.
 fn read(
-    mut options: AllOptions,
+    mut options: Options,
     file: Option<&Path>,
     classic: Option<(&Path, &str)>,
     is_dry_run: bool,
     started_file: Option<&Path>,
 ) -> anyhow::Result<HubConfig> {
     if let Some(path) = file {
-        options = options.or(AllOptions::from_file(path)?);
+        options = options.or(Options::from_file(path)?);
     }
     if let Some((path, id)) = classic {
         let join_token = format!("{:032x}", u128::from_be_bytes(Io::system().random_id()));
-        options = options.or(Options::from_classic(path, id, join_token)?.into());
+        options = options.or(Options::from_classic(path, id, join_token)?);
     }
     let dir = data_dir(&options);
     if let Some(file) = started_file.map(Path::to_owned).or_else(|| started_file::default_for(&options)) {
@@ -370,7 +370,7 @@ fn read(
     }
     let stored = stored?;
     let is_self_contained = stored.is_some();
-    let typed = options.released.clone();
+    let typed = options.clone();
     options = options.or(stored.unwrap_or_default());
     let available_mib = MemoryBudget::default_mib();
     // Not an error, because the file may have been printed on a larger machine.
@@ -385,7 +385,7 @@ fn read(
     let memory = options.memory_mib.insert(mib).saturating_mul(1 << 20);
     let browsers = options.connections_max.unwrap_or_else(|| Connections::browsers_for(memory));
     let connections = Connections::within(raise_open_files(), Some(browsers))?;
-    // Not an error, because release e4db57e accepts any number, and prints its default into configuration files.
+    // Not an error, because the file may have been printed on a machine with a higher limit.
     if let Some(asked) = options.connections_max.filter(|asked| *asked > connections.browsers) {
         let _ = writeln!(
             io::stderr(),
@@ -394,7 +394,7 @@ fn read(
             connections.browsers
         );
     }
-    let config = HubConfig::from_all_options(options)?;
+    let config = HubConfig::try_from(options)?;
     let start_options = config.start_options.with_typed(&typed);
     Ok(HubConfig {
         connections,
@@ -405,7 +405,7 @@ fn read(
     })
 }
 
-/// Adds the proxy that `HTTPS_PROXY` names. A hub with a proxy that it cannot use starts all the same, as released ones do.
+/// Adds the proxy that `HTTPS_PROXY` names. A hub with a proxy that it cannot use starts all the same.
 fn with_outgoing_proxy(io: Io) -> Io {
     match OutgoingProxy::from_variables(&settings::process_variable) {
         Ok(Some(proxy)) => {

@@ -285,8 +285,7 @@ impl Parts {
 
     fn archived_settings(&self) -> v1::ArchiveSettings {
         let shared_options = self.config.shared_options.expose().to_owned();
-        let all_options =
-            self.config.to_all_options().to_toml().unwrap_or_else(|error| format!("# {error}\n"));
+        let all_options = self.config.to_options().to_toml().unwrap_or_else(|error| format!("# {error}\n"));
         v1::ArchiveSettings { shared_options, all_options, ..Default::default() }
     }
 

@@ -3,7 +3,7 @@
 use std::{io, path::PathBuf, sync::atomic::AtomicBool};
 
 use data_encoding::HEXLOWER;
-use loop_hub::config::{AllOptions, HubConfig};
+use loop_hub::config::{HubConfig, Options};
 use loop_hub_consensus::rotation::{OwnSecrets, SecretStore, SharedSecrets};
 use loop_net::{
     private_file,
@@ -25,7 +25,7 @@ struct Files {
 }
 
 /// Finds out how this hub's secrets stand. `given` are the options from outside the data folder. A change cancels `restart`.
-pub fn open(config: &HubConfig, given: &AllOptions, key: GroupKey, restart: CancellationToken) -> OwnSecrets {
+pub fn open(config: &HubConfig, given: &Options, key: GroupKey, restart: CancellationToken) -> OwnSecrets {
     let dir = config.data_dir.clone();
     let read = |name| private_file::read(&dir.join(name)).ok().flatten();
     let awaited_hubs =
@@ -71,11 +71,7 @@ fn warn_of_edited_token(config: &HubConfig, in_file: Option<String>, has_run: bo
 }
 
 /// Returns the secrets if they come from the data folder. Any other source would bring the old ones back at the restart.
-fn replaceable(
-    config: &HubConfig,
-    given: &AllOptions,
-    awaited_hubs: Vec<u64>,
-) -> Result<SharedSecrets, String> {
+fn replaceable(config: &HubConfig, given: &Options, awaited_hubs: Vec<u64>) -> Result<SharedSecrets, String> {
     let Some(group_secret) = config.group_secret.clone().filter(|_| config.is_self_contained) else {
         return Err("they come from its flags, its environment or its configuration file. On each hub, set a new `group-secret` and \
                     `admin-token` there, and add the old group secret to `group-secrets-revoked`. Restart all hubs together, and then \
@@ -85,7 +81,7 @@ fn replaceable(
     let overriding = [
         ("--group-secret", &given.group_secret),
         ("--group-secret-old", &given.group_secret_old),
-        ("--group-secrets-revoked", &given.added.group_secrets_revoked),
+        ("--group-secrets-revoked", &given.group_secrets_revoked),
         ("--admin-token", &given.admin_token),
     ];
     let overriding =
@@ -131,7 +127,7 @@ impl Files {
 }
 
 /// Puts new secrets among the stored options. The one that they replace stays accepted while hubs are awaited, and is then revoked.
-fn put(stored: &mut AllOptions, secrets: &SharedSecrets, is_rotating: bool) {
+fn put(stored: &mut Options, secrets: &SharedSecrets, is_rotating: bool) {
     let new = secrets.group_secret.expose();
     let mut former = [stored.group_secret.replace(new.to_owned()), stored.group_secret_old.take()];
     stored.admin_token = Some(secrets.admin_token.expose().to_owned());
@@ -140,8 +136,8 @@ fn put(stored: &mut AllOptions, secrets: &SharedSecrets, is_rotating: bool) {
         stored.group_secret_old = former[usize::from(is_rotating)].take();
     }
 
-    let earlier = stored.added.group_secrets_revoked.take().unwrap_or_default();
+    let earlier = stored.group_secrets_revoked.take().unwrap_or_default();
     let revoked = former.iter().flatten().map(String::as_str).chain(earlier.split_whitespace());
     let revoked = Vec::from_iter(revoked.filter(|secret| *secret != new).take(REVOKED_MAX));
-    stored.added.group_secrets_revoked = (!revoked.is_empty()).then(|| revoked.join(" "));
+    stored.group_secrets_revoked = (!revoked.is_empty()).then(|| revoked.join(" "));
 }

@@ -247,7 +247,7 @@ fn pages_of_options_are_made_of_what_the_programs_take() {
              `--{example} 1`, `{prefix}=1` or `{example} = 1`. `make fix` generates this page from `{program} --help`.\n"
         )
     };
-    let hub = loop_hub::config::AllOptions::augment_args(clap::Command::new("loop-hub"));
+    let hub = loop_hub::config::Options::augment_args(clap::Command::new("loop-hub"));
     let hub = page(&intro("loop-hub", "LOOP_HUB_NODE_ID", "node-id"), &hub);
     let peer = loop_peer::config::Arguments::augment_args(clap::Command::new("loop-peer"));
     let peer = page(&intro("loop-peer", "LOOP_PEER_MAX_FORUMS", "max-forums"), &peer);
@@ -270,7 +270,7 @@ fn containers_are_made_of_packages_that_exist_and_start_programs_as_these_unders
     for words in starts {
         let program = clap::Command::new("any");
         let program = match words[0].as_str() {
-            "loop-hub" => loop_hub::config::AllOptions::augment_args(program),
+            "loop-hub" => loop_hub::config::Options::augment_args(program),
             "loop-peer" => loop_peer::config::Arguments::augment_args(program),
             other => panic!("there is no {other}"),
         };
@@ -284,7 +284,7 @@ fn containers_are_made_of_packages_that_exist_and_start_programs_as_these_unders
         format!("--{}={value}", name.to_lowercase().replace('_', "-"))
     }));
     assert!(!flags.is_empty(), "{listed}");
-    let hub = loop_hub::config::AllOptions::augment_args(clap::Command::new("loop-hub").no_binary_name(true));
+    let hub = loop_hub::config::Options::augment_args(clap::Command::new("loop-hub").no_binary_name(true));
     hub.try_get_matches_from(flags).expect("what a hub understands");
 }
 
@@ -309,7 +309,7 @@ fn configuration_files_in_documents_are_read() {
             let flags = loop_peer::config::Flags { config: Some(path.clone()), ..Default::default() };
             loop_peer::config::Settings::read(flags.into(), "attic").map(drop).map_err(|no| no.to_string())
         } else {
-            loop_hub::config::AllOptions::from_file(&path).map(drop).map_err(|no| no.to_string())
+            loop_hub::config::Options::from_file(&path).map(drop).map_err(|no| no.to_string())
         };
         wrong.extend(read.err().map(|no| format!("{place}: {no}")));
     }

@@ -69,6 +69,16 @@ pub struct Admin {
     forum_key: Option<Vec<u8>>,
 }
 
+/// Asks a question by its name in the contract.
+macro_rules! ask {
+    ($admin:ident, $question:ident, $message:expr) => {{
+        let ask = |mut hub: $crate::admin::Client, request| async move { hub.$question(request).await };
+        $admin.ask($message, ask).await
+    }};
+}
+
+pub(super) use ask;
+
 impl Admin {
     /// For the hubs at these `host:port` addresses for operators, with or without `http://`; `within` bounds the time each of them
     /// has for one answer. Connects when first asked. Must be called within a tokio runtime.
@@ -90,7 +100,7 @@ impl Admin {
         Self { within, ..self.clone() }
     }
 
-    /// A client that reads and posts in the forum with this key. Pass it an empty name, which hubs of earlier releases reject.
+    /// A client that reads and posts in the forum with this key. Pass it an empty name.
     pub fn in_forum(&self, key: &[u8]) -> Self {
         Self { forum_key: Some(key.to_vec()), ..self.clone() }
     }

@@ -1,13 +1,12 @@
-//! Questions of a backup that hubs of earlier releases do not know.
+//! The questions of a backup and a restore: sessions, tombstones, images, and the keys of private messages.
 
 use std::time::Duration;
 
 use bytes::Bytes;
 use loop_proto::v1;
-use tonic::{Code, Response, Status};
 
 use super::{
-    admin::{Admin, Client},
+    admin::{Admin, ask},
     error::AdminError,
 };
 
@@ -15,50 +14,41 @@ use super::{
 const DECRYPTED_WITHIN: Duration = Duration::from_secs(90);
 
 impl Admin {
-    /// All sessions by their keys; `None`: the hub is of a release that does not list them.
-    pub async fn sessions(&self) -> Result<Option<Vec<v1::SessionRecord>>, AdminError> {
-        let (mut sessions, mut portion) = (Vec::new(), 0);
+    /// Returns all sessions, which are known by their keys.
+    pub async fn sessions(&self) -> Result<Vec<v1::SessionRecord>, AdminError> {
+        let mut sessions = Vec::new();
+        let mut portion = 0;
         loop {
-            let Some(page) = self.sessions_from(portion).await? else { return Ok(None) };
+            let page = self.sessions_from(portion).await?;
             sessions.extend(page.sessions);
             portion = page.next_portion;
             if portion == 0 {
-                return Ok(Some(sessions));
+                return Ok(sessions);
             }
         }
     }
 
     /// Returns one page of those sessions. The first begins with portion 0.
-    pub async fn sessions_from(&self, portion: u32) -> Result<Option<v1::ListSessionsReply>, AdminError> {
-        let ask = |mut hub: Client, request| async move { if_known(hub.list_sessions(request).await) };
-        self.ask(v1::ListSessionsRequest { portion }, ask).await
+    pub async fn sessions_from(&self, portion: u32) -> Result<v1::ListSessionsReply, AdminError> {
+        ask!(self, list_sessions, v1::ListSessionsRequest { portion })
     }
 
-    /// What was deleted and erased. A hub of an earlier release lists nothing.
+    /// Returns what was deleted and erased.
     pub async fn tombstones(&self) -> Result<Vec<v1::TombstonePage>, AdminError> {
         let mut pages: Vec<v1::TombstonePage> = Vec::new();
         loop {
             let after = pages.last().and_then(|page| page.tombstones.last().copied());
-            let ask = |mut hub: Client, request| async move { if_known(hub.list_tombstones(request).await) };
-            match self.ask(v1::ListTombstonesRequest { after }, ask).await? {
-                Some(page) if !page.tombstones.is_empty() => pages.push(page),
-                _ => return Ok(pages),
+            let page = ask!(self, list_tombstones, v1::ListTombstonesRequest { after })?;
+            if page.tombstones.is_empty() {
+                return Ok(pages);
             }
+            pages.push(page);
         }
     }
 
-    /// Those images of a backup's piece that the hubs would take; `None`: the hub is of a release that does not say.
-    pub async fn select_images(
-        &self,
-        piece: v1::ImportRequest,
-    ) -> Result<Option<v1::RestoreUploads>, AdminError> {
-        let ask = |mut hub: Client, request| async move { if_known(hub.select_images(request).await) };
-        self.ask(piece, ask).await
-    }
-
-    /// The key of private messages, or no bytes if the hubs have none. A new server first takes `adopt`, unless that is empty.
-    pub async fn exchange_message_key(&self, adopt: &[u8]) -> Result<Bytes, AdminError> {
-        Ok(self.exchange(adopt, Vec::new()).await?.key)
+    /// Returns those images of a backup's piece that the hubs would take.
+    pub async fn select_images(&self, piece: v1::ImportRequest) -> Result<v1::RestoreUploads, AdminError> {
+        ask!(self, select_images, piece)
     }
 
     /// Returns the key of private messages, and then its former keys. The list is empty if the hubs have none.
@@ -77,11 +67,8 @@ impl Admin {
         adopt: &[u8],
         former_keys: Vec<Bytes>,
     ) -> Result<v1::MessageKeyReply, AdminError> {
-        let ask = |mut hub: Client, request| async move { if_known(hub.exchange_message_key(request).await) };
-        let reply = self
-            .ask(v1::MessageKeyRequest { adopt: Bytes::copy_from_slice(adopt), former_keys }, ask)
-            .await?;
-        Ok(reply.unwrap_or_default())
+        let request = v1::MessageKeyRequest { adopt: Bytes::copy_from_slice(adopt), former_keys };
+        ask!(self, exchange_message_key, request)
     }
 
     /// Decrypts those messages in one page of a forum that a recovery or an import had no key for.
@@ -89,28 +76,12 @@ impl Admin {
         &self,
         request: v1::DecryptRequest,
     ) -> Result<v1::DecryptReply, AdminError> {
-        let ask = |mut hub: Client, request| async move { if_known(hub.decrypt_messages(request).await) };
-        let reply = self.waiting(self.within.saturating_add(DECRYPTED_WITHIN)).ask(request, ask).await?;
-        reply.ok_or_else(|| AdminError::Impossible("this hub cannot decrypt messages: upgrade it".to_owned()))
+        let patient = self.waiting(self.within.saturating_add(DECRYPTED_WITHIN));
+        ask!(patient, decrypt_messages, request)
     }
 
     /// Tells the hubs that a verified backup has just been finished.
     pub async fn note_backup(&self) -> Result<(), AdminError> {
-        let ask = |mut hub: Client, request| async move { if_known(hub.note_backup(request).await) };
-        self.ask(v1::NoteBackupRequest {}, ask).await.map(drop)
+        ask!(self, note_backup, v1::NoteBackupRequest {}).map(drop)
     }
-}
-
-pub(super) fn if_known<T>(answer: Result<Response<T>, Status>) -> Result<Response<Option<T>>, Status> {
-    match answer {
-        Err(status) if status.code() == Code::Unimplemented => Ok(Response::new(None)),
-        answer => Ok(answer?.map(Some)),
-    }
-}
-
-/// Fails if the hub did not know the question.
-pub(super) fn known<T>(answer: Option<T>) -> Result<T, AdminError> {
-    answer.ok_or_else(|| {
-        AdminError::Impossible("this hub is of a release that cannot do this: upgrade it".to_owned())
-    })
 }

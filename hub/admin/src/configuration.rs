@@ -6,8 +6,8 @@ use loop_proto::v1;
 
 use super::{
     admin::{Admin, Client},
-    backups::{if_known, known},
     error::AdminError,
+    previous_release::{if_known, known},
 };
 
 /// A hub waits up to 25 seconds for the mail server.

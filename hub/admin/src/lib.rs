@@ -9,6 +9,7 @@ mod error;
 mod forums;
 mod local_hub;
 mod moves;
+mod previous_release;
 mod problems;
 mod questions;
 mod reach;

@@ -1,4 +1,4 @@
-//! The questions of `moves.proto` and about settings, which hubs up to release 0.4.0 do not know.
+//! The questions of `moves.proto` and about settings.
 
 use std::time::Duration;
 
@@ -6,8 +6,7 @@ use bytes::Bytes;
 use loop_proto::v1;
 
 use super::{
-    admin::{Admin, Client},
-    backups::{if_known, known},
+    admin::{Admin, ask},
     error::AdminError,
 };
 
@@ -15,13 +14,12 @@ use super::{
 const FOUND_WITHIN: Duration = Duration::from_secs(90);
 
 impl Admin {
-    /// Returns the details of all forums, accounts and sites, or `None` if the hub is of a release that lists none.
-    pub async fn details(&self) -> Result<Option<v1::Details>, AdminError> {
+    /// Returns the details of all forums, accounts and sites.
+    pub async fn details(&self) -> Result<v1::Details, AdminError> {
         let mut all = v1::Details::default();
         let mut next = Some(v1::ListDetailsRequest::default());
         while let Some(request) = next {
-            let ask = |mut hub: Client, request| async move { if_known(hub.list_details(request).await) };
-            let Some(page) = self.ask(request, ask).await? else { return Ok(None) };
+            let page = ask!(self, list_details, request)?;
             let details = page.details.unwrap_or_default();
             all.forums.extend(details.forums);
             all.accounts.extend(details.accounts);
@@ -31,20 +29,18 @@ impl Admin {
             all.pass_key = details.pass_key;
             next = page.next;
         }
-        Ok(Some(all))
+        Ok(all)
     }
 
     /// Hands over some details of a backup. `state` is that of its restore.
     pub async fn restore_details(&self, details: v1::Details, state: Bytes) -> Result<(), AdminError> {
-        let ask = |mut hub: Client, request| async move { if_known(hub.restore_details(request).await) };
-        known(self.ask(v1::RestoreDetailsRequest { details: Some(details), state }, ask).await?).map(drop)
+        ask!(self, restore_details, v1::RestoreDetailsRequest { details: Some(details), state }).map(drop)
     }
 
     /// Returns the images that some messages of a forum show, and that the hubs do not have.
     pub async fn find_images(&self, forum_id: u32, after: u32) -> Result<v1::FindImagesReply, AdminError> {
         let patient = self.waiting(self.within.saturating_add(FOUND_WITHIN));
-        let ask = |mut hub: Client, request| async move { if_known(hub.find_images(request).await) };
-        known(patient.ask(v1::FindImagesRequest { forum_id, after }, ask).await?)
+        ask!(patient, find_images, v1::FindImagesRequest { forum_id, after })
     }
 
     /// Makes uploaded files the images of those messages. Returns the images that the hubs have skipped.
@@ -52,23 +48,17 @@ impl Admin {
         &self,
         images: Vec<v1::AdoptedImage>,
     ) -> Result<Vec<v1::UploadName>, AdminError> {
-        let ask = |mut hub: Client, request| async move { if_known(hub.adopt_found_images(request).await) };
-        Ok(known(self.ask(v1::AdoptImages { images }, ask).await?)?.skipped)
+        Ok(ask!(self, adopt_found_images, v1::AdoptImages { images })?.skipped)
     }
 
-    /// Changes the settings that `change` has, and returns all settings of the site, or `None` if the hub does not know this request.
-    pub async fn settings(
-        &self,
-        site: &str,
-        change: v1::Settings,
-    ) -> Result<Option<v1::Settings>, AdminError> {
-        let ask = |mut hub: Client, request| async move { if_known(hub.manage_settings(request).await) };
-        self.ask(v1::UpdateSettingsRequest { site: site.to_owned(), settings: Some(change) }, ask).await
+    /// Changes the settings that `change` has, and returns all settings of the site.
+    pub async fn settings(&self, site: &str, change: v1::Settings) -> Result<v1::Settings, AdminError> {
+        let request = v1::UpdateSettingsRequest { site: site.to_owned(), settings: Some(change) };
+        ask!(self, manage_settings, request)
     }
 
     /// Says whether plugins may change texts. With `allow`, it changes that first.
     pub async fn plugin_texts(&self, allow: Option<bool>) -> Result<v1::PluginTextsReply, AdminError> {
-        let ask = |mut hub: Client, request| async move { if_known(hub.switch_plugin_texts(request).await) };
-        known(self.ask(v1::PluginTextsRequest { allow }, ask).await?)
+        ask!(self, switch_plugin_texts, v1::PluginTextsRequest { allow })
     }
 }

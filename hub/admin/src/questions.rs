@@ -13,9 +13,9 @@ use loop_proto::{
 use tonic::Request;
 
 use super::{
-    admin::{Admin, Client},
-    backups::if_known,
+    admin::{Admin, Client, ask},
     error::AdminError,
+    previous_release::if_known,
 };
 
 /// Forums asked for at a time.
@@ -35,13 +35,6 @@ const UPLOAD_WITHIN: Duration = Duration::from_secs(300);
 /// How long hubs may take for a piece of a server that moves here. Passwords are sealed slowly, on purpose.
 const IMPORT_WITHIN: Duration = Duration::from_secs(15);
 
-/// Asks a question by its name in the contract.
-macro_rules! ask {
-    ($admin:ident, $question:ident, $message:expr) => {
-        $admin.ask($message, |mut hub: Client, request| async move { hub.$question(request).await }).await
-    };
-}
-
 /// The newest feature level whose entries of sites this client can read.
 const SITES_LEVEL: u32 = loop_proto::extension::SAFE_DEFAULTS_LEVEL;
 
@@ -51,10 +44,9 @@ impl Admin {
         ask!(self, status, v1::StatusRequest {})
     }
 
-    /// Asks for the three answers with which the status begins. Hubs before 0.4.0 have none.
-    pub async fn overview(&self) -> Result<Option<v1::OverviewReply>, AdminError> {
-        let ask = |mut hub: Client, request| async move { if_known(hub.overview(request).await) };
-        self.ask(v1::OverviewRequest {}, ask).await
+    /// Asks for the three answers with which the status begins.
+    pub async fn overview(&self) -> Result<v1::OverviewReply, AdminError> {
+        ask!(self, overview, v1::OverviewRequest {})
     }
 
     /// Makes a link that logs a browser in to the dashboard of the hub that answers.
@@ -159,12 +151,7 @@ impl Admin {
         Ok(ask!(self, reverse_forum, request)?.invitation_id)
     }
 
-    /// Says how many replicas a forum shall have; 0: as many as the hubs' default.
-    pub async fn set_forum_replicas(&self, forum_id: u32, replicas: u32) -> Result<(), AdminError> {
-        self.change_forum_replicas(forum_id, replicas).await.map(drop)
-    }
-
-    /// The same, and returns what keeps the forum from getting that many.
+    /// Says how many replicas a forum shall have, where 0 is the hubs' default. Returns what keeps it from getting that many.
     pub async fn change_forum_replicas(
         &self,
         forum_id: u32,
@@ -291,16 +278,7 @@ impl Admin {
         after: Option<v1::SiteEntry>,
     ) -> Result<v1::SiteEntries, AdminError> {
         let request = v1::ListSiteEntriesRequest { after, knows_confinement: true, level: SITES_LEVEL };
-        let ask = |mut hub: Client, request| async move {
-            match hub.list_site_entries(request).await {
-                // A hub that does not know sites is in a group without any.
-                Err(status) if status.code() == tonic::Code::Unimplemented => {
-                    Ok(tonic::Response::new(Default::default()))
-                }
-                listed => listed,
-            }
-        };
-        self.ask(request, ask).await
+        ask!(self, list_site_entries, request)
     }
 
     /// All accounts and forums, with what only hubs know of them: whose forums are, and what passwords are compared with.
@@ -440,19 +418,6 @@ impl Admin {
         ask!(patient, verify_forum, request)
     }
 
-    /// Whether the first hub that answers can check copies. Those up to release `eed0c6ca` cannot.
-    pub async fn can_check(&self) -> Result<bool, AdminError> {
-        // No forum has this id, so a hub that knows the question refuses it at once.
-        let ask = |mut hub: Client, request| async move {
-            match hub.check_forum(request).await {
-                Err(status) if status.code() == tonic::Code::Unimplemented => Ok(tonic::Response::new(false)),
-                Err(status) if status.code() != tonic::Code::InvalidArgument => Err(status),
-                _ => Ok(tonic::Response::new(true)),
-            }
-        };
-        self.ask(v1::CheckForumRequest::default(), ask).await
-    }
-
     /// Compares every serving copy of a forum with the hubs' fingerprints, and repairs the bad ones if asked to.
     pub async fn check_forum(&self, forum_id: u32, repair: bool) -> Result<v1::ForumCheck, AdminError> {
         let patient = self.waiting(self.within.saturating_add(CHECK_WITHIN));
@@ -462,9 +427,7 @@ impl Admin {
     /// Has each connected peer check its data folder, and reads the archive back. A peer that was not checked has no `found`.
     pub async fn check_peers(&self) -> Result<v1::CheckPeersReply, AdminError> {
         let patient = self.waiting(self.within.saturating_add(CHECK_WITHIN));
-        let ask = |mut hub: Client, request| async move {
-            super::backups::if_known(hub.check_peers(request).await)
-        };
+        let ask = |mut hub: Client, request| async move { if_known(hub.check_peers(request).await) };
         if let Some(reply) = patient.ask(v1::CheckPeersRequest {}, ask).await? {
             return Ok(reply);
         }
@@ -576,7 +539,7 @@ impl Admin {
             hub.upload_content(request.map(|(head, body)| stream::iter(upload(head, &body)))).await
         };
         let v1::UploadContentReply { holders, stored } = patient.ask((head, body), ask).await?;
-        // During an upgrade, a hub of the previous release names only the holders.
+        // During an upgrade, a hub of release 1.0.0 names only the holders.
         Ok(stored.unwrap_or(v1::UploadFile { sha256, size, holders, plain_sha256: Bytes::new() }))
     }
 

@@ -53,20 +53,26 @@ pub async fn check(admin: &Admin, progress: Progress) -> Result<CheckReport, Adm
 /// What `hubctl check` shows.
 #[derive(Debug, Default, Serialize)]
 pub struct CheckReport {
+    /// So many forums were checked.
     pub forums: u64,
+    /// So many images and published files were checked.
     pub files: u64,
     /// Copies of forums that were wrong when the check began.
     pub bad_copies: Vec<BadCopy>,
     /// Peers whose search index was damaged.
     pub indexes_rebuilt: BTreeSet<u32>,
+    /// These parts of peers' data folders were damaged.
     pub damaged_folders: Vec<DamagedFolder>,
-    /// The folders of these peers were not checked, because the peers or the hubs are too old for that.
+    /// The folders of these peers were not checked, because the peers or the hubs run release 1.0.0.
     pub unchecked_folders: Vec<u32>,
     /// These peers report damage that they cannot repair. Anybody can claim that, so it is no failure of the check.
     #[serde(skip)]
     pub untrusted: BTreeSet<u32>,
+    /// So many files had a bad copy, and were repaired.
     pub files_repaired: u64,
+    /// No connected peer has a good copy of these messages.
     pub lost_messages: Vec<LostMessages>,
+    /// No connected peer has a good copy of the files with these paths.
     pub lost_files: Vec<String>,
     /// Forums whose copies still differ.
     pub undecided: Vec<u32>,
@@ -81,27 +87,38 @@ pub struct CheckReport {
     pub intact: BTreeSet<u32>,
 }
 
+/// One peer's copy of a forum that was found wrong.
 #[derive(Debug, Serialize)]
 pub struct BadCopy {
+    /// This is the forum's id.
     pub forum: u32,
+    /// This peer has the copy.
     pub peer: u32,
+    /// So many of its messages were wrong.
     pub wrong_messages: u64,
+    /// The hubs have had the whole copy replaced.
     pub replaced: bool,
 }
 
 /// One damaged part of a peer's data folder.
 #[derive(Debug, PartialEq, Eq, Serialize)]
 pub struct DamagedFolder {
+    /// This peer has the folder.
     pub peer: u32,
+    /// This names the part, such as `database`.
     pub part: &'static str,
     /// It has been written or sent again, or that is under way.
     pub repaired: bool,
 }
 
+/// The messages of one forum that have no good copy.
 #[derive(Debug, Serialize)]
 pub struct LostMessages {
+    /// This is the forum's id.
     pub forum: u32,
+    /// So many messages are lost.
     pub count: u64,
+    /// These are the ids of the first of them.
     pub first_ids: Vec<u32>,
 }
 
@@ -170,6 +187,7 @@ impl CheckReport {
         self.lost_messages.iter().map(|lost| lost.count).sum::<u64>() + self.lost_files.len() as u64
     }
 
+    /// Returns the failure with which the check ends, if anything is still damaged or unchecked.
     pub fn problem(&self) -> Option<AdminError> {
         Some(if self.lost() > 0 {
             AdminError::Unequal("no connected peer has a good copy of what is listed as lost: `hubctl restore DIR` repairs it from a backup. To give up a file, run `hubctl erase image PATH` or `hubctl static remove PATH`".to_owned())

@@ -22,6 +22,7 @@ const NO_ROOM: &str = "the hub's disk has no room for a backup: free some space,
 
 /// What is to be done.
 pub struct Download<'a> {
+    /// This hub makes the backup.
     pub hub: &'a OwnHub,
     /// The backup is made in this folder, which does not exist before or afterwards.
     pub work_dir: &'a Path,

@@ -16,7 +16,7 @@ pub const LOST_PASSWORD: &str = ":???@";
 /// This has the values by their names. `None` stands for an option's default.
 pub type SavedOptions = BTreeMap<String, Option<String>>;
 
-/// Returns the options in force. Hubs of an earlier release have none.
+/// Returns the options in force. Hubs of release 1.0.0 have none.
 async fn in_force(admin: &Admin) -> Result<Vec<v1::OptionInForce>, AdminError> {
     match admin.configure(Vec::new()).await {
         Err(AdminError::Impossible(_)) => Ok(Vec::new()),

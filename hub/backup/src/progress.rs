@@ -19,6 +19,7 @@ pub type Progress = fn(step: &'static str, total: u64) -> Counter;
 pub struct Counter(Box<dyn Fn(u64) + Send + Sync>);
 
 impl Counter {
+    /// Returns a counter that calls `add` with each number of finished items.
     pub fn new(add: impl Fn(u64) + Send + Sync + 'static) -> Self {
         Self(Box::new(add))
     }

@@ -7,19 +7,11 @@
 
 mod amount;
 mod args;
-pub mod backups;
 mod commands;
-mod compat;
 mod names;
 mod table;
 mod view;
 
-pub use args::{
-    Args, Command, Release,
-    ids::ForumRef,
-    subcommands::{ForumCommand, HubCommand, PeerCommand, StaticCommand},
-};
+pub use args::Args;
 pub use commands::{Environment, run};
-pub use compat::{ImportedView, import};
-pub use names::PeerRef;
 pub use table::Width;

@@ -131,7 +131,10 @@ mod tests {
         assert!(asks("application/json") && asks("text/html, application/json;q=0.9"));
         assert!(!asks("*/*") && !asks("text/html") && !wants_json(&HeaderMap::new()));
         let report = report(false, &["a \"b\""]);
-        let diagnosis = v1::Diagnosis::of_sentences(&report);
+        let diagnosis = v1::Diagnosis {
+            problems: vec![loop_proto::problems::Kind::NoMajority.problem("a \"b\"")],
+            ..Default::default()
+        };
         let value: serde_json::Value = serde_json::from_slice(&json(&report, &diagnosis)).unwrap();
         assert_eq!(value["problem_details"][0]["urgency"], "urgent");
         assert_eq!((&value["ready"], &value["forums"]), (&false.into(), &13.into()));

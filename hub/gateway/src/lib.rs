@@ -289,9 +289,7 @@ pub trait Gateway: Send + Sync + 'static {
 
     /// Returns the same report, and its problems as values.
     fn diagnose(&self) -> (v1::HealthReport, v1::Diagnosis) {
-        let report = self.health();
-        let diagnosis = v1::Diagnosis::of_sentences(&report);
-        (report, diagnosis)
+        (self.health(), v1::Diagnosis::default())
     }
 
     /// The origins whose pages may frame the chat of a forum with this name; empty: all.

@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
+use loop_proto::backoff::Backoff;
 use tokio::time::Instant;
 
 /// The first wait is short, because most processes end only once. Each further one is twice as long.
 pub const FIRST_WAIT: Duration = Duration::from_secs(1);
-const LONGEST_WAIT: Duration = Duration::from_secs(30);
+const BACKOFF: Backoff = Backoff::new(FIRST_WAIT, Duration::from_secs(30));
 
 /// A process that has run for this long gets the first wait again.
 pub const STEADY_AFTER: Duration = Duration::from_secs(60);
@@ -30,8 +31,7 @@ impl BackOff {
     /// Returns the wait before the next start of a process that has ended at `now`.
     pub fn next_wait(&mut self, now: Instant) -> Duration {
         let was_steady = now.duration_since(self.started) >= STEADY_AFTER;
-        let doubled = (self.last_wait * 2).clamp(FIRST_WAIT, LONGEST_WAIT);
-        self.last_wait = if was_steady { FIRST_WAIT } else { doubled };
+        self.last_wait = if was_steady { FIRST_WAIT } else { BACKOFF.next(self.last_wait) };
         self.last_wait
     }
 }

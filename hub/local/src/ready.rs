@@ -1,62 +1,62 @@
 //! Whether a hub says that its group serves: one small HTTP question, bounded in time and bytes.
 
-use std::{net::SocketAddr, time::Duration};
+use std::{error::Error, net::SocketAddr, time::Duration};
 
-use tokio::{
-    io::{AsyncReadExt, AsyncWriteExt},
-    net::TcpStream,
+use axum::{
+    body::{Body, Bytes, to_bytes},
+    http::{
+        Request, StatusCode,
+        header::{ACCEPT, HOST},
+    },
 };
+use loop_net::web_server::WebServer;
 
 /// How long one question may take.
 const ASK_WITHIN: Duration = Duration::from_secs(1);
 
 /// How much of the answer is read, bytes: some sentences about what is not well.
-const ANSWER_BYTES_MAX: u64 = 64 << 10;
+const ANSWER_BYTES_MAX: usize = 64 << 10;
 
 /// `Ok` if `GET /readyz` is answered with 200, or with 503 although a majority of hubs stands behind this one: then it is
 /// peers that are missing, and who starts a system waits for those he starts, not for all that there ever were. Else what
 /// came instead, for an error message.
 pub(super) async fn ask(hub: SocketAddr) -> Result<(), String> {
     let answer = tokio::time::timeout(ASK_WITHIN, get(hub)).await;
-    let text = match answer {
+    let (status, body) = match answer {
         Err(_) => return Err(format!("no answer from http://{hub}/readyz within {ASK_WITHIN:?}")),
         Ok(Err(error)) => return Err(format!("http://{hub}/readyz: {error}")),
-        Ok(Ok(text)) => text,
+        Ok(Ok(answer)) => answer,
     };
-    match text.split(' ').nth(1) {
-        Some("200") => Ok(()),
-        Some("503") if has_quorum(&text) => Ok(()),
-        _ => Err(format!("http://{hub}/readyz answered: {}", summary(&text))),
+    match status {
+        StatusCode::OK => Ok(()),
+        StatusCode::SERVICE_UNAVAILABLE if has_quorum(&body) => Ok(()),
+        _ => Err(format!("http://{hub}/readyz answered: HTTP/1.1 {status} {}", on_one_line(&body))),
     }
 }
 
-fn has_quorum(answer: &str) -> bool {
-    let body = answer.split_once("\r\n\r\n").map_or("", |(_, body)| body);
-    let health: Result<serde_json::Value, _> = serde_json::from_str(body);
+fn has_quorum(body: &[u8]) -> bool {
+    let health: Result<serde_json::Value, _> = serde_json::from_slice(body);
     health.is_ok_and(|health| health["quorum"] == true)
 }
 
-async fn get(hub: SocketAddr) -> std::io::Result<String> {
-    let mut stream = TcpStream::connect(hub).await?;
-    let request = format!(
-        "GET /readyz HTTP/1.1\r\nHost: {hub}\r\nAccept: application/json\r\nConnection: close\r\n\r\n"
-    );
-    stream.write_all(request.as_bytes()).await?;
-    let mut answer = Vec::new();
-    stream.take(ANSWER_BYTES_MAX).read_to_end(&mut answer).await?;
-    Ok(String::from_utf8_lossy(&answer).into_owned())
+async fn get(hub: SocketAddr) -> Result<(StatusCode, Bytes), Box<dyn Error + Send + Sync>> {
+    let address = hub.to_string();
+    let mut server = WebServer::connect(&address).await?;
+    let request = Request::get("/readyz").header(HOST, address).header(ACCEPT, "application/json");
+    let (head, body) = server.ask(request.body(Body::empty())?).await?.into_parts();
+    Ok((head.status, to_bytes(Body::new(body), ANSWER_BYTES_MAX).await?))
 }
 
-/// Status line and body, on one line.
-fn summary(answer: &str) -> String {
-    let (head, body) = answer.split_once("\r\n\r\n").unwrap_or((answer, ""));
-    let status = head.lines().next().unwrap_or("nothing");
-    format!("{status} {body}").split_whitespace().collect::<Vec<_>>().join(" ")
+fn on_one_line(body: &[u8]) -> String {
+    String::from_utf8_lossy(body).split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
 #[cfg(test)]
 mod tests {
-    use tokio::net::TcpListener;
+    use tokio::{
+        io::{AsyncReadExt, AsyncWriteExt},
+        net::TcpListener,
+    };
 
     use super::*;
 

@@ -131,7 +131,7 @@ pub async fn restore_drafts(admin: &Admin, contents: &Contents) -> Result<()> {
 pub async fn restore_settings(admin: &Admin, history: &History, contents: &Contents) -> Result<()> {
     for forum in &contents.forums {
         if let Some(replicas) = history.replicas.get(&forum.id) {
-            admin.set_forum_replicas(forum.id, *replicas).await?;
+            admin.change_forum_replicas(forum.id, *replicas).await?;
         }
     }
     for (peer_id, peer) in (1..).zip(&history.peers) {

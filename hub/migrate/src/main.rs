@@ -108,7 +108,8 @@ async fn migrate(args: Args) -> Result<()> {
         return Ok(());
     }
     group::wait_for_peers(&admin, &history).await?;
-    let contents = write_file(MessageKey::from_bytes(&admin.exchange_message_key(&[]).await?))?;
+    let keys = admin.message_keys().await?;
+    let contents = write_file(keys.first().and_then(|key| MessageKey::from_bytes(key)))?;
     loop_backup::import(&admin, &file, progress_bar).await?;
     // Drafts change the digests, so a later attempt with the same group must not compare them again.
     let group_id = admin.status().await?.group().unwrap_or_default();

@@ -101,8 +101,7 @@ impl Accuser {
             ));
         }
         let details = format!("the copy of {forum} on {peer} is damaged: {why}");
-        // Operators' log filters know the line by this target.
-        tracing::warn!(target: "loop_hub_ops::admin::copies", "{details}");
+        tracing::warn!("{details}");
         let status = Status::data_loss(&details);
         // A gap is not the fault of the peers that have it.
         if log.read(|state| state.forum(forum).is_none_or(|forum| forum.gap.is_none())) {

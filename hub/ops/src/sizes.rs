@@ -58,7 +58,7 @@ fn agreed(log: &AgreedLog) -> Vec<ResourceUsage> {
         size("open_messages", counts.open_messages, bounds.open_messages_max),
         size("last_said", counts.last_said, last_said::SAID_MAX as u64),
         size("edited_texts", log.read(HubState::edited_texts), bounds.fingerprints_max),
-        size("uploads_unnamed", unnamed, log.read(usage::images_max)),
+        size("uploads_unnamed", unnamed, bounds.images_max),
         size("mails_asked", mails, ASKED_MAX as u64),
         size("sessions", counts.sessions, bounds.sessions_max),
         bytes("sessions_bytes", counts.sessions_bytes, bounds.sessions_bytes_max),

@@ -3,10 +3,9 @@
 use loop_net::sizes::ResourceUsage;
 use loop_proto::{
     problems::{Action, Kind},
-    uploads::UPLOADS_MAX,
     v1,
 };
-use loop_raft_store::machine::{HubState, level};
+use loop_raft_store::machine::HubState;
 
 /// From this share of a limit on, status and alerts warn.
 const WARN_PERCENT: u64 = 80;
@@ -21,7 +20,7 @@ pub fn limits(state: &HubState) -> [(ResourceUsage, Option<&'static str>); 13] {
     [
         bound("forums", counts.forums, bounds.forums_max, "forums"),
         bound("peers", counts.peers, bounds.peers_max, "peers"),
-        bound("uploads", counts.uploads, images_max(state), "images"),
+        bound("uploads", counts.uploads, bounds.images_max, "images"),
         bound("accounts", counts.accounts, bounds.accounts_max, "accounts"),
         bound("known_messages", counts.known_messages, bounds.fingerprints_max, "fingerprints"),
         bound("content_files", counts.content_files, bounds.published_files_max, "published-files"),
@@ -33,14 +32,6 @@ pub fn limits(state: &HubState) -> [(ResourceUsage, Option<&'static str>); 13] {
         id("message_ids", ids.message, ids.message_max),
         id("user_ids", ids.user, bounds.user_id_max.into()),
     ]
-}
-
-/// The limit of shared images at the group's feature level.
-pub fn images_max(state: &HubState) -> u64 {
-    match state.level() >= level::LASTING_UPLOADS {
-        true => state.bounds().images_max,
-        false => UPLOADS_MAX as u64,
-    }
 }
 
 /// Returns the problem of a quota at which visitors are refused.

@@ -25,6 +25,8 @@ macro_rules! cluster_options {
                     admin_token: self.admin_token.clone(),
                     group_secret: self.group_secret.clone(),
                     group_secret_old: self.group_secret_old.clone(),
+                    group_secrets_revoked: self.group_secrets_revoked.clone(),
+                    serve: self.serve,
                     await_restore: self.await_restore,
                     $($($field: self.$field.clone(),)+)+
                     ..Self::default()

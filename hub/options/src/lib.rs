@@ -1,7 +1,6 @@
 //! The hub's options as they are typed; `hub/src/config` validates them. A crate, so that their derived parsers are not
 //! compiled again with each change in a wing.
 
-pub mod all_options;
 mod classic;
 pub mod cluster;
 pub mod error;

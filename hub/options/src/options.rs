@@ -16,7 +16,7 @@ use super::error::ConfigError;
 
 /// Under which words the help lists options. Those without one are what every hub needs.
 const GROUP: &str = "The group";
-pub(crate) const SECRETS: &str = "Secrets";
+const SECRETS: &str = "Secrets";
 const BROWSERS: &str = "Browsers";
 const MAIL: &str = "Mail";
 const LIMITS: &str = "Limits on clients";
@@ -29,7 +29,7 @@ const DEVICES: &str = "Academics' devices";
 const TRACES: &str = "Tracing";
 
 /// What may be given on the command line, in the environment (`LOOP_HUB_…`) or in the file.
-// Programs may name every field, so a new option goes into `all_options.rs`.
+// The options stand in the order of `--help`, with a blank line between two topics.
 #[derive(Args, Clone, Debug, Default, Deserialize, Serialize)]
 #[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Options {
@@ -42,6 +42,10 @@ pub struct Options {
     /// loopback, a proxy on this machine is expected to serve HTTPS
     #[arg(long, env = "LOOP_HUB_DOMAIN", value_name = "NAME")]
     pub domain: Option<String>,
+    /// Whose chats this server hosts. This makes the choice once, and the dashboard changes it later [default: your own
+    /// sites; a hub that is not public also hosts the chats of clients on its machine]
+    #[arg(long, env = "LOOP_HUB_SERVE", value_name = "WHOM")]
+    pub serve: Option<Serve>,
     /// Answer visitors with 503 until `hubctl restore` has ended, so that the backup keeps all its ids. Give it to
     /// every hub of a new group. It has no effect once the group has had a restore
     #[arg(long, env = "LOOP_HUB_AWAIT_RESTORE", num_args = 0..=1, default_missing_value = "true")]
@@ -66,6 +70,13 @@ pub struct Options {
     /// 127.0.0.1:9180]
     #[arg(long, env = "LOOP_HUB_OPS_LISTEN")]
     pub ops_listen: Option<SocketAddr>,
+    /// Log filter, such as "info,loop_hub=debug" [default: info]
+    #[arg(long, env = "LOOP_HUB_LOG")]
+    pub log: Option<String>,
+    /// Write the log as JSON, one object a line [default: false]
+    #[arg(long, env = "LOOP_HUB_LOG_JSON", num_args = 0..=1, default_missing_value = "true")]
+    pub log_json: Option<bool>,
+
     /// First members of the group, including this hub: "1=grpc-host:port/http-host:port,2=…". With
     /// --hub-listen, each has a third address: "1=grpc-host:port/http-host:port/hub-host:port,2=…"
     #[arg(long, env = "LOOP_HUB_CLUSTER", help_heading = GROUP)]
@@ -85,6 +96,7 @@ pub struct Options {
     /// so it adds capacity for reads. It can be started and stopped at any time
     #[arg(long, env = "LOOP_HUB_OBSERVER", num_args = 0..=1, default_missing_value = "true", help_heading = GROUP)]
     pub observer: Option<bool>,
+
     /// Shared token with which any machine can join as a peer, under any owner's name. Meant for your own
     /// machines. For other people's, create join codes with `hubctl invite`; these do not need this token
     #[arg(long, env = "LOOP_HUB_JOIN_TOKEN", hide_env_values = true, help_heading = SECRETS)]
@@ -103,9 +115,60 @@ pub struct Options {
     /// learned the new key: until then, anyone who has the old secret can pose as a hub
     #[arg(long, env = "LOOP_HUB_GROUP_SECRET_OLD", hide_env_values = true, help_heading = SECRETS)]
     pub group_secret_old: Option<String>,
+    /// Group secrets that have leaked, separated by spaces. No hub is accepted by them, but peers that know only one of them
+    /// connect and learn the new key. `hubctl rotate --all` sets this
+    #[arg(long, env = "LOOP_HUB_GROUP_SECRETS_REVOKED", hide_env_values = true, value_name = "SECRETS", help_heading = SECRETS)]
+    pub group_secrets_revoked: Option<String>,
+    /// Allow unencrypted connections with other machines: with browsers if there is no --tls-cert, and with
+    /// peers, hubs and operators in addition to TLS. For a hub behind a proxy on another machine, or in a
+    /// trusted network
+    #[arg(long, env = "LOOP_HUB_INSECURE_PLAINTEXT", num_args = 0..=1, default_missing_value = "true", help_heading = SECRETS)]
+    pub insecure_plaintext: Option<bool>,
+
     /// Storage engine of the Raft log [default: sled]
     #[arg(long, env = "LOOP_HUB_LOG_ENGINE", help_heading = RAFT)]
     pub log_engine: Option<LogEngineKind>,
+    /// Milliseconds between heartbeats of the Raft leader [default: 50]
+    #[arg(long, env = "LOOP_HUB_HEARTBEAT_MS", help_heading = RAFT)]
+    pub heartbeat_ms: Option<u64>,
+    /// Minimum Raft election timeout, milliseconds. With the defaults of both bounds, the timeout grows with the
+    /// round trip between hubs; other values are used as they are [default: 200]
+    #[arg(long, env = "LOOP_HUB_ELECTION_MIN_MS", help_heading = RAFT)]
+    pub election_min_ms: Option<u64>,
+    /// Maximum Raft election timeout, milliseconds [default: 400]
+    #[arg(long, env = "LOOP_HUB_ELECTION_MAX_MS", help_heading = RAFT)]
+    pub election_max_ms: Option<u64>,
+    /// Maximum number of task log records that a new group keeps for peers that are away. In a running group,
+    /// use `hubctl bounds set records=…` [default: 1000000]
+    #[arg(long, env = "LOOP_HUB_RETAINED_RECORDS", help_heading = RAFT)]
+    pub retained_records: Option<u64>,
+    /// Take a snapshot after this many log entries. A large state waits until more has changed [default:
+    /// 100000]
+    #[arg(long, env = "LOOP_HUB_SNAPSHOT_ENTRIES", help_heading = RAFT)]
+    pub snapshot_entries: Option<u64>,
+    /// The memory budget in MiB, such as 512; at least 128. Caches, buffers and connections are sized from it. Near
+    /// it, the hub shrinks its cache, and then slows writers down [default: the limit of its control group, or the machine's memory]
+    #[arg(long, env = "LOOP_HUB_MEMORY_MIB", help_heading = RAFT)]
+    pub memory_mib: Option<u64>,
+    /// Memory for the newest messages of forums that people are reading, MiB; 0: only for running requests
+    /// [default: an eighth of --memory-mib]
+    #[arg(long, env = "LOOP_HUB_WINDOW_MIB", help_heading = RAFT)]
+    pub window_mib: Option<u64>,
+    /// Threads that serve requests, 1 to 1024. On a machine that the hub shares with other busy programs, fewer
+    /// are faster. Disk access, passwords and images have their own [default: one for each processor]
+    #[arg(long, env = "LOOP_HUB_THREADS", help_heading = RAFT)]
+    pub threads: Option<usize>,
+    /// Disk space to keep free, MiB. With less, this hub accepts no new messages but still shows existing
+    /// ones. 0: write until the disk is full [default: 512]
+    #[arg(long, env = "LOOP_HUB_MIN_FREE_MIB", help_heading = RAFT)]
+    pub min_free_mib: Option<u64>,
+    /// Folder for this hub's daily backups, best on another disk [default: `backups` in --data-dir]
+    #[arg(long, env = "LOOP_HUB_BACKUP_DIR", value_name = "DIR", help_heading = RAFT)]
+    pub backup_dir: Option<PathBuf>,
+    /// Number of days whose backups are kept. 0: make none [default: 7; an observer makes none]
+    #[arg(long, env = "LOOP_HUB_BACKUP_KEEP", value_name = "NUMBER", help_heading = RAFT)]
+    pub backup_keep: Option<usize>,
+
     /// Proxies on other machines in front of --http-listen, by address or network: "10.0.0.7,2001:db8::/64".
     /// The hub trusts their X-Forwarded-For header (it takes the last address that is not a trusted proxy)
     /// and their X-Forwarded-Proto, -Host, -Port, -Prefix and Forwarded headers.
@@ -149,6 +212,14 @@ pub struct Options {
     /// none]
     #[arg(long, env = "LOOP_HUB_PLUGIN_PEERS", help_heading = BROWSERS)]
     pub plugin_peers: Option<String>,
+    /// Maximum number of connections from browsers [default: 8192 for each GiB of --memory-mib, as far as the
+    /// limit of open files allows]
+    #[arg(long, env = "LOOP_HUB_CONNECTIONS_MAX", help_heading = BROWSERS)]
+    pub connections_max: Option<usize>,
+    /// Let anybody read /metrics on --http-listen. Otherwise it needs the admin token there [default: false]
+    #[arg(long, env = "LOOP_HUB_PUBLIC_METRICS", num_args = 0..=1, default_missing_value = "true", help_heading = BROWSERS)]
+    pub public_metrics: Option<bool>,
+
     /// Mail server for password links and notifications: smtp://user:password@host:587 or
     /// smtps://user:password@host. It holds for all hubs, and the dashboard can set it too. Needs --mail-from,
     /// --public-url and --group-secret.
@@ -167,6 +238,7 @@ pub struct Options {
     /// [default: none]
     #[arg(long, env = "LOOP_HUB_WEBHOOK_NETWORKS", help_heading = MAIL)]
     pub webhook_networks: Option<String>,
+
     /// Maximum number of messages a minute in one session; a third of them may come at once. Clients above it
     /// must wait, and browsers send the message later. Each hub counts for itself. 0 means no limit, also in
     /// the options below [default: 30]
@@ -188,6 +260,7 @@ pub struct Options {
     /// Maximum number of reads a minute of one forum [default: 0]
     #[arg(long, env = "LOOP_HUB_FORUM_READS_PER_MIN", help_heading = LIMITS)]
     pub forum_reads_per_min: Option<u32>,
+
     /// Run a peer inside this hub. While such an anchor has room, each forum and image gets one of its copies there, and is
     /// served while all volunteers are away [default: with --standalone]
     #[arg(long, env = "LOOP_HUB_ANCHOR", num_args = 0..=1, default_missing_value = "true", help_heading = PEERS)]
@@ -229,16 +302,6 @@ pub struct Options {
     /// progress for twice as long [default: 30]
     #[arg(long, env = "LOOP_HUB_INVITATION_TIMEOUT_S", help_heading = PEERS)]
     pub invitation_timeout_s: Option<u64>,
-    /// Milliseconds between heartbeats of the Raft leader [default: 50]
-    #[arg(long, env = "LOOP_HUB_HEARTBEAT_MS", help_heading = RAFT)]
-    pub heartbeat_ms: Option<u64>,
-    /// Minimum Raft election timeout, milliseconds. With the defaults of both bounds, the timeout grows with the
-    /// round trip between hubs; other values are used as they are [default: 200]
-    #[arg(long, env = "LOOP_HUB_ELECTION_MIN_MS", help_heading = RAFT)]
-    pub election_min_ms: Option<u64>,
-    /// Maximum Raft election timeout, milliseconds [default: 400]
-    #[arg(long, env = "LOOP_HUB_ELECTION_MAX_MS", help_heading = RAFT)]
-    pub election_max_ms: Option<u64>,
     /// Milliseconds after which an unanswered task goes to another peer. The default grows with the round trips to
     /// that peer; another value is used as it is [default: 1000]
     #[arg(long, env = "LOOP_HUB_TAKEOVER_MS", help_heading = PEERS)]
@@ -246,36 +309,7 @@ pub struct Options {
     /// Milliseconds between heartbeats of hubs and peers [default: 250]
     #[arg(long, env = "LOOP_HUB_PEER_HEARTBEAT_MS", help_heading = PEERS)]
     pub peer_heartbeat_ms: Option<u64>,
-    /// Maximum number of task log records that a new group keeps for peers that are away. In a running group,
-    /// use `hubctl bounds set records=…` [default: 1000000]
-    #[arg(long, env = "LOOP_HUB_RETAINED_RECORDS", help_heading = RAFT)]
-    pub retained_records: Option<u64>,
-    /// Take a snapshot after this many log entries. A large state waits until more has changed [default:
-    /// 100000]
-    #[arg(long, env = "LOOP_HUB_SNAPSHOT_ENTRIES", help_heading = RAFT)]
-    pub snapshot_entries: Option<u64>,
-    /// The memory budget in MiB, such as 512; at least 128. Caches, buffers and connections are sized from it. Near
-    /// it, the hub shrinks its cache, and then slows writers down [default: the limit of its control group, or the machine's memory]
-    #[arg(long, env = "LOOP_HUB_MEMORY_MIB", help_heading = RAFT)]
-    pub memory_mib: Option<u64>,
-    /// Memory for the newest messages of forums that people are reading, MiB; 0: only for running requests
-    /// [default: an eighth of --memory-mib]
-    #[arg(long, env = "LOOP_HUB_WINDOW_MIB", help_heading = RAFT)]
-    pub window_mib: Option<u64>,
-    /// Threads that serve requests, 1 to 1024. On a machine that the hub shares with other busy programs, fewer
-    /// are faster. Disk access, passwords and images have their own [default: one for each processor]
-    #[arg(long, env = "LOOP_HUB_THREADS", help_heading = RAFT)]
-    pub threads: Option<usize>,
-    /// Disk space to keep free, MiB. With less, this hub accepts no new messages but still shows existing
-    /// ones. 0: write until the disk is full [default: 512]
-    #[arg(long, env = "LOOP_HUB_MIN_FREE_MIB", help_heading = RAFT)]
-    pub min_free_mib: Option<u64>,
-    /// Folder for this hub's daily backups, best on another disk [default: `backups` in --data-dir]
-    #[arg(long, env = "LOOP_HUB_BACKUP_DIR", value_name = "DIR", help_heading = RAFT)]
-    pub backup_dir: Option<PathBuf>,
-    /// Number of days whose backups are kept. 0: make none [default: 7; an observer makes none]
-    #[arg(long, env = "LOOP_HUB_BACKUP_KEEP", value_name = "NUMBER", help_heading = RAFT)]
-    pub backup_keep: Option<usize>,
+
     /// Database into which this hub writes its tasks, forums and peers, for queries in SQL:
     /// mysql://user:password@127.0.0.1:3306/loop_h{id}, MariaDB or MySQL. {id} becomes --node-id, because
     /// each hub needs its own database. Better set in the environment or the file, because `ps` shows command
@@ -289,13 +323,7 @@ pub struct Options {
     /// 65536]
     #[arg(long, env = "LOOP_HUB_PROJECTION_RECORDS", help_heading = SQL)]
     pub projection_records: Option<u64>,
-    /// Maximum number of connections from browsers [default: 8192 for each GiB of --memory-mib, as far as the
-    /// limit of open files allows]
-    #[arg(long, env = "LOOP_HUB_CONNECTIONS_MAX", help_heading = BROWSERS)]
-    pub connections_max: Option<usize>,
-    /// Let anybody read /metrics on --http-listen. Otherwise it needs the admin token there [default: false]
-    #[arg(long, env = "LOOP_HUB_PUBLIC_METRICS", num_args = 0..=1, default_missing_value = "true", help_heading = BROWSERS)]
-    pub public_metrics: Option<bool>,
+
     /// Serve Socket.IO clients at /socket.io/ on --http-listen: presence and direct messages, for anybody and
     /// under any name [default: only for users of sites, and for clients on the machine of a hub that is not public]
     #[arg(long, env = "LOOP_HUB_REALTIME", num_args = 0..=1, default_missing_value = "true", help_heading = SOCKET_IO)]
@@ -316,6 +344,7 @@ pub struct Options {
     /// others send messages at once, so do not use this on hubs that are open to the public [default: false]
     #[arg(long, env = "LOOP_HUB_STORM", num_args = 0..=1, default_missing_value = "true", help_heading = SOCKET_IO)]
     pub storm: Option<bool>,
+
     /// Let browsers that show the same forum pass its images, videos, audio and search results to one
     /// another, in all forums; `--assist false`: in none. These browsers learn one another's IP addresses
     /// [default: where a forum's owner switches it on]
@@ -339,6 +368,7 @@ pub struct Options {
     /// site, and reveals all addresses of a browser [default: false]
     #[arg(long, env = "LOOP_HUB_ASSIST_FUGITIVE", num_args = 0..=1, default_missing_value = "true", help_heading = ASSIST)]
     pub assist_fugitive: Option<bool>,
+
     /// Serve the open directory of academics' devices (loop-device), at /devices on --http-listen. The closed
     /// circle needs no option [default: false]
     #[arg(long, env = "LOOP_HUB_DEVICES", num_args = 0..=1, default_missing_value = "true", help_heading = DEVICES)]
@@ -350,6 +380,7 @@ pub struct Options {
     /// Seconds between pings to each device. It has half as long to answer [default: 10]
     #[arg(long, env = "LOOP_HUB_DEVICES_PING_S", help_heading = DEVICES)]
     pub devices_ping_s: Option<u64>,
+
     /// OpenTelemetry collector for traces of writes, gRPC: `http://127.0.0.1:4317`. On another machine it
     /// needs --insecure-plaintext. Set it on all hubs, and on your own peers if you like [default: none]
     #[arg(long, env = "LOOP_HUB_OTLP_ENDPOINT", value_name = "URL", help_heading = TRACES)]
@@ -357,17 +388,16 @@ pub struct Options {
     /// Trace one in this many writes. The same on all hubs and peers [default: 1]
     #[arg(long, env = "LOOP_HUB_OTLP_ONE_IN", value_name = "COUNT", help_heading = TRACES)]
     pub otlp_one_in: Option<NonZeroU32>,
-    /// Allow unencrypted connections with other machines: with browsers if there is no --tls-cert, and with
-    /// peers, hubs and operators in addition to TLS. For a hub behind a proxy on another machine, or in a
-    /// trusted network
-    #[arg(long, env = "LOOP_HUB_INSECURE_PLAINTEXT", num_args = 0..=1, default_missing_value = "true", help_heading = SECRETS)]
-    pub insecure_plaintext: Option<bool>,
-    /// Log filter, such as "info,loop_hub=debug" [default: info]
-    #[arg(long, env = "LOOP_HUB_LOG")]
-    pub log: Option<String>,
-    /// Write the log as JSON, one object a line [default: false]
-    #[arg(long, env = "LOOP_HUB_LOG_JSON", num_args = 0..=1, default_missing_value = "true")]
-    pub log_json: Option<bool>,
+}
+
+/// Whose chats a server hosts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Deserialize, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Serve {
+    /// Only you create sites, every forum belongs to a site, and Socket.IO needs a site's token.
+    OwnSites,
+    /// Anybody can create sites and forums, and use Socket.IO.
+    Anybody,
 }
 
 /// Which engine keeps the Raft log.
@@ -426,7 +456,12 @@ impl Options {
             .map_err(|SyntaxError { line, why }| ConfigError::Syntax { path: path.to_owned(), line, why })
     }
 
-    /// The same as the text of such a file.
+    /// Reads what [`Self::to_toml`] has written. A failure has no message, because that could quote a secret.
+    pub fn from_toml(text: &str) -> Option<Self> {
+        toml::from_str(text).ok()
+    }
+
+    /// Returns the text of a file with these options.
     pub fn to_toml(&self) -> Result<String, toml::ser::Error> {
         toml::to_string_pretty(self)
     }
@@ -449,6 +484,7 @@ impl Options {
             assist_addresses geo_database assist_fugitive devices devices_fail_ratio devices_ping_s
             otlp_endpoint otlp_one_in insecure_plaintext log log_json public_metrics standalone domain
             join_code anchor anchor_disk_mib await_restore webhook_networks backup_dir backup_keep
+            serve group_secrets_revoked
         )
     }
 }
@@ -506,5 +542,38 @@ mod tests {
         fs::write(&file, "node-id = 1\ngroup-secret = \"of-hubs\" admin-token = \"of-operators\"\n").unwrap();
         let told = Options::from_file(&file).unwrap_err().to_string();
         assert!(told.contains("loop-hub.toml, line 2: ") && !told.contains("of-"), "{told}");
+    }
+
+    fn from_file(text: &str) -> Result<Options, String> {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, text).unwrap();
+        Options::from_file(file.path()).map_err(|error| error.to_string())
+    }
+
+    #[test]
+    fn shared_options_pass_from_a_file_to_another_hub() {
+        let file = "serve = 'Own-Sites'\nreplicas = '2'\ngroup-secrets-revoked = 'a b'\nnode-id = 7\n";
+        let file = from_file(file).unwrap();
+        let shared = Options::default().or(file).shared().to_toml().unwrap();
+
+        let received = Options::from_toml(&shared).unwrap();
+        assert_eq!(received.serve, Some(Serve::OwnSites));
+        assert_eq!(received.group_secrets_revoked.as_deref(), Some("a b"));
+        assert_eq!((received.replicas, received.node_id), (Some(2), None));
+        assert!(Options::from_toml(&format!("{shared}of-a-later-release = 1\n")).is_none());
+    }
+
+    #[test]
+    fn the_error_for_a_misspelt_key_lists_the_options() {
+        let error = from_file("sevre = 'anybody'").unwrap_err();
+        assert!(error.contains("`replicas`, ") && error.contains("`serve`, "), "{error}");
+    }
+
+    #[test]
+    fn a_mistake_has_its_line() {
+        for mistake in ["serve = 'nobody'", "replicas = 'many'", "group_secrets_revoked = 'a'", "sevre = 1"] {
+            let error = from_file(&format!("group-secrets-revoked = '''\na'''\n{mistake}\n")).unwrap_err();
+            assert!(error.contains("line 3: "), "{mistake}: {error}");
+        }
     }
 }

@@ -185,19 +185,12 @@ mod tests {
     }
 
     #[test]
-    fn no_owner_decides_before_all_hubs_know_of_it() {
+    fn owners_decide_only_if_the_operator_has_not() {
         let mut state = HubState::new(Bounds::default());
-        let mut at_level = |level| {
-            let body = Some(Body::RaiseLevel(v1::RaiseLevel { level }));
-            machine::apply_command(
-                &mut state,
-                v1::Command { request_id: vec![1; 16].into(), at_ms: 1, body },
-            );
-            [AssistedForums::None, AssistedForums::Chosen, AssistedForums::All]
-                .map(|forums| forums.are_chosen(&state))
-        };
-        assert_eq!(at_level(level::ASSISTED_FORUMS - 1), [false; 3]);
-        assert_eq!(at_level(level::ASSISTED_FORUMS), [false, true, false]);
+        let body = Some(Body::RaiseLevel(v1::RaiseLevel { level: level::KNOWN }));
+        machine::apply_command(&mut state, v1::Command { request_id: vec![1; 16].into(), at_ms: 1, body });
+        let choices = [AssistedForums::None, AssistedForums::Chosen, AssistedForums::All];
+        assert_eq!(choices.map(|forums| forums.are_chosen(&state)), [false, true, false]);
     }
 
     #[test]

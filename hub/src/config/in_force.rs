@@ -1,12 +1,11 @@
 //! The way back: a configuration as the options that lead to it. Secrets are masked.
 
-use loop_hub_options::all_options::{AddedOptions, AllOptions, Serve};
 use loop_net::secret::Secret;
 use loop_proto::time::millis;
 
 use super::{
     HubAddrs, HubConfig, MIB,
-    options::{Options, listed},
+    options::{Options, Serve, listed},
 };
 
 impl HubConfig {
@@ -29,6 +28,8 @@ impl HubConfig {
             admin_token: self.is_admin_token_given.then(|| "***".into()),
             group_secret: self.group_secret.as_ref().map(|_| "***".into()),
             group_secret_old: self.group_secret_old.as_ref().map(|_| "***".into()),
+            group_secrets_revoked: (!self.revoked_secrets().is_empty()).then(|| "***".into()),
+            serve: self.serve_choice(),
             log_engine: Some(self.log_engine),
             trusted_proxies: listed(self.trusted_proxies.networks()),
             static_dir: self.static_dir.clone(),
@@ -80,15 +81,6 @@ impl HubConfig {
         }
     }
 
-    /// Returns the same as [`Self::to_options`], and the options that [`Options`] lacks.
-    pub fn to_all_options(&self) -> AllOptions {
-        let added = AddedOptions {
-            serve: self.serve_choice(),
-            group_secrets_revoked: (!self.revoked_secrets().is_empty()).then(|| "***".into()),
-        };
-        AllOptions { released: self.to_options(), added }
-    }
-
     /// `--realtime` as the operator has set it; `None`: the policy for sites decides.
     pub(crate) fn realtime_choice(&self) -> Option<bool> {
         if !self.realtime.is_on {
@@ -100,17 +92,17 @@ impl HubConfig {
 
     /// Returns `--group-secrets-revoked`.
     pub(crate) fn revoked_secrets(&self) -> Vec<Secret> {
-        let listed = self.shared().and_then(|shared| shared.added.group_secrets_revoked);
+        let listed = self.shared().and_then(|shared| shared.group_secrets_revoked);
         listed.unwrap_or_default().split_whitespace().map(|secret| secret.to_owned().into()).collect()
     }
 
     /// Returns `--serve`, if it is set.
     pub(crate) fn serve_choice(&self) -> Option<Serve> {
-        self.shared()?.added.serve
+        self.shared()?.serve
     }
 
-    pub(super) fn shared(&self) -> Option<AllOptions> {
-        AllOptions::from_toml(self.shared_options.expose())
+    pub(super) fn shared(&self) -> Option<Options> {
+        Options::from_toml(self.shared_options.expose())
     }
 
     fn placement_options(&self) -> Options {

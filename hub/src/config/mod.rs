@@ -45,10 +45,9 @@ pub use loop_hub_chat::config::{
 };
 pub use loop_hub_consensus::config::{HubAddrs, has_addrs};
 pub use loop_hub_ops::acme::AcmeConfig;
-pub use loop_hub_options::all_options::{AllOptions, Serve};
 pub use loop_hub_projection::config::{ProjectionConfig, ProjectionEngine};
 pub use memory::{MemoryBudget, memory_limit};
-pub use options::{AssistAddresses, LogEngineKind, Options};
+pub use options::{AssistAddresses, LogEngineKind, Options, Serve};
 pub use placement::PlacementConfig;
 pub use realtime::RealtimeConfig;
 pub use scripts::ScriptsConfig;
@@ -301,18 +300,9 @@ fn read_group(
 impl TryFrom<Options> for HubConfig {
     type Error = ConfigError;
 
-    fn try_from(options: Options) -> Result<Self, ConfigError> {
-        Self::from_all_options(options.into())
-    }
-}
-
-impl HubConfig {
-    /// Validates all options, including those that [`Options`] lacks.
-    pub fn from_all_options(mut all: AllOptions) -> Result<Self, ConfigError> {
-        let typed = all.released.clone();
-        all.released = presets::expand(all.released)?;
-        let shared_options = all.shared().to_toml().or_else(|error| invalid(error.to_string()))?.into();
-        let options = all.released;
+    fn try_from(typed: Options) -> Result<Self, ConfigError> {
+        let options = presets::expand(typed.clone())?;
+        let shared_options = options.shared().to_toml().or_else(|error| invalid(error.to_string()))?.into();
         let insecure = options.insecure_plaintext.unwrap_or(false);
         let (hub_id, Listen { http, grpc, hubs, operators }, cluster) = read_group(&options, insecure)?;
         let memory = MemoryBudget::read(options.memory_mib)?;
@@ -325,7 +315,7 @@ impl HubConfig {
             is_admin_token_given: options.admin_token.is_some(),
             is_self_contained: false,
             on_public: Arc::default(),
-            serves_anybody: all.added.serve == Some(Serve::Anybody),
+            serves_anybody: options.serve == Some(Serve::Anybody),
             domain_url: options.domain.as_ref().map(|_| presets::origin(&cluster[&hub_id.get()].http)),
             url_without_mail: mail::public_url_without_mail(&options)?,
             start_options: StartOptions::read(hub_id, &options).with_typed(&typed),
@@ -380,7 +370,9 @@ impl HubConfig {
         };
         config.validate()
     }
+}
 
+impl HubConfig {
     fn validate(self) -> Result<Self, ConfigError> {
         let (min, max) = self.election;
         let (flag, of_hubs) = match self.hub_listen {

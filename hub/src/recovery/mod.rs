@@ -11,11 +11,15 @@ use anyhow::{Context, Result};
 use futures::FutureExt;
 use loop_archive::RecoveryKey;
 use loop_hub_consensus::membership::check_format;
-use loop_hub_recovery::{advice, names_loss, repair, replay};
+use loop_hub_recovery::{names_loss, repair, replay};
 
 use crate::config::HubConfig;
 pub use guards::{Lock, check_finished, check_has_log};
-pub use loop_hub_recovery::Outside;
+pub use loop_hub_recovery::{
+    Outside,
+    advice::{RECOVER, noted_hubs},
+    log_reader,
+};
 pub use request::{Recovered, Request};
 
 /// Recovers the server. `program` is this program.
@@ -49,44 +53,4 @@ fn repair_folder(config: &HubConfig, request: &Request, program: &Path) -> Resul
     repair::run(&config.recovery(), &request, program, &|dir, backup| {
         temporary_hub::restore(config, dir, backup)
     })
-}
-
-/// What the operator of a standalone server does about damage.
-pub const RECOVER: &str = advice::RECOVER;
-
-/// The addresses of the group's hubs, as the data folder last noted them.
-pub fn noted_hubs(data_dir: &Path) -> Option<String> {
-    advice::noted_hubs(data_dir)
-}
-
-/// Reads a copy of the Raft log in a process of its own, because sled ends the process that finds certain damage.
-pub mod log_reader {
-    use std::{ffi::OsString, path::Path, process::ExitCode};
-
-    use anyhow::Result;
-    use loop_hub_recovery::log_reader;
-    use loop_raft_store::{log_store::Engine, raft_types::Entry};
-
-    /// The first argument that makes `loop-hub` this process.
-    pub const ARGUMENT: &str = log_reader::ARGUMENT;
-
-    /// Prints the entries of the log that the arguments name, each after its length.
-    pub fn main(arguments: &[OsString]) -> ExitCode {
-        log_reader::main(arguments)
-    }
-
-    /// Returns the readable entries of the log in `dir`, and its damage. `copy` is a new folder.
-    pub fn read(
-        program: &Path,
-        engine: Engine,
-        dir: &Path,
-        copy: &Path,
-    ) -> Result<(Vec<Entry>, Option<String>)> {
-        log_reader::read(program, engine, dir, copy)
-    }
-
-    /// Copies a folder, which may be missing. Returns the damage if the disk cannot read one of its files.
-    pub fn copy_folder(from: &Path, to: &Path) -> Result<Option<String>> {
-        log_reader::copy_folder(from, to)
-    }
 }

@@ -4,7 +4,6 @@ use std::path::PathBuf;
 
 /// What the operator has asked for.
 #[derive(Clone, Debug, Default, clap::Args)]
-#[non_exhaustive]
 pub struct Request {
     /// The file with the recovery key: recovers a lost server into an empty folder, from the archive on its peers
     #[arg(long, value_name = "FILE", conflicts_with_all = ["backup", "open"])]
@@ -34,7 +33,6 @@ pub struct Request {
 
 /// What came of a recovery.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Recovered {
     /// For the operator.
     pub report: String,

@@ -129,14 +129,7 @@ pub(super) async fn open(
     }
     let placement = Arc::new(Placement::new(live.policy.clone(), log.clone(), mesh.presence.clone()));
     let content = Content::new(mesh.clone(), io.clone(), log.clone());
-    let health = Health::new(
-        consensus.clone(),
-        live.fleet.clone(),
-        log.clone(),
-        mesh.clone(),
-        raft.clone(),
-        Box::new(Vec::new),
-    );
+    let health = Health::new(consensus.clone(), live.fleet.clone(), log.clone(), mesh.clone(), raft.clone());
     health.watch_services(beside(io, https, &config, projection.clone()));
     health.watch_notes(super::beside::notes(
         log.state().clone(),

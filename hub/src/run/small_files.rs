@@ -12,7 +12,7 @@ use loop_proto::hub_folder::{
     TOKEN_HASH_FILE,
 };
 
-use crate::config::{AllOptions, HubConfig};
+use crate::config::{HubConfig, Options};
 
 /// `NO_GROUP_FILE` and `GROUP_FILE` come before the admin token, which without them would make a start refuse the folder.
 const NAMES: [&str; 8] = [
@@ -87,7 +87,7 @@ fn is_damaged(file: &KeptFile) -> bool {
 fn is_edit(former: &[u8], found: &[u8]) -> bool {
     let changed_bytes = former.iter().zip(found).filter(|(old, new)| old != new).count();
     let is_flipped = former.len() == found.len() && changed_bytes <= 1;
-    let is_readable = str::from_utf8(found).ok().and_then(AllOptions::from_toml).is_some();
+    let is_readable = str::from_utf8(found).ok().and_then(Options::from_toml).is_some();
     is_readable && !is_flipped && !former.starts_with(found)
 }
 

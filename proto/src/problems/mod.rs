@@ -4,7 +4,6 @@
 //! dashboard's buttons follow from these. Its sentence is only for people.
 
 mod kinds;
-mod older_hubs;
 mod requests;
 
 use std::{fmt::Display, time::Duration};
@@ -74,7 +73,7 @@ impl v1::Problem {
 }
 
 impl v1::HealthReport {
-    /// Writes the released form of these problems, of which the urgent ones come first.
+    /// Writes these problems as sentences. The urgent ones must come first.
     pub fn set_problems(&mut self, problems: &[v1::Problem]) {
         debug_assert!(problems.is_sorted_by_key(v1::Problem::urgency));
         self.problems = problems.iter().map(|problem| problem.text.clone()).collect();

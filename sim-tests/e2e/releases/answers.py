@@ -86,9 +86,8 @@ HUBCTL = [
     *[f"device delist {UNKNOWN_ID}", "device papers", f"device relist {UNKNOWN_ID}"],
     *["dashboard", "archive reclaim p1", "plugin-texts", "accept backup-overdue", "adopt-images", "rotate --yes"],
 ]
-# Releases contradict one another here, so scripts name theirs with --compat.
-NEED_COMPAT = {"e4db57e", "6f0cca18"}
-HUBCTL_WITH_COMPAT = ["peer drain p3", "peer remove p3 --yes", "hub remove h3"]
+# These come last, because they take a peer and a hub away.
+HUBCTL_REMOVALS = ["peer drain p3", "peer remove p3 --yes", "hub remove h3"]
 
 # Exit codes and statuses that a busy or young group may give for a moment. They must not be recorded as its interface.
 TRANSIENT = {"1", "3", "5", "6", "7", "8", "503", "504"}
@@ -194,7 +193,7 @@ def site_probes(system: System) -> Iterator[Probe]:
     yield "hubctl site show", lambda: of_command(system.hubctl("--json", "site", "show", open_desk()[1]))
 
 
-def probes(programs: Path, work: Path, hubctl_port: str, compat: list[str]) -> Iterator[Probe]:
+def probes(programs: Path, work: Path, hubctl_port: str) -> Iterator[Probe]:
     def get(url: str, headers: dict[str, str] | None = None) -> Answer:
         return of_response(fetch(url, headers=headers))
 
@@ -245,8 +244,8 @@ def probes(programs: Path, work: Path, hubctl_port: str, compat: list[str]) -> I
         leave = ["--data-dir", str(system.data / "peer-3"), "leave", "--no-wait"]
         yield "loop-peer leave --no-wait", partial(command, "loop-peer", *leave)
         yield "hubctl peer resume, of a peer that leaves", partial(hubctl, "peer", "resume", "peer-3")
-        for words in HUBCTL_WITH_COMPAT:
-            yield f"hubctl {words}", partial(hubctl, *compat, *words.split())
+        for words in HUBCTL_REMOVALS:
+            yield f"hubctl {words}", partial(hubctl, *words.split())
 
     nobody = f"127.0.0.1:{free_ports(1)[0]}"
     yield "hubctl status, without a hub", partial(command, "hubctl", "--hub", nobody, "--json", "status")
@@ -264,7 +263,7 @@ def record(programs: Path, work: Path, out: Path) -> None:
         require(answer["code"] not in TRANSIENT or ", without " in name, f"{name} fails with {answer['code']}")
         return answer
 
-    answers = {name: eventually(partial(settled, name, ask)) for name, ask in probes(programs, work, "", [])}
+    answers = {name: eventually(partial(settled, name, ask)) for name, ask in probes(programs, work, "")}
     lines = [
         f" {json.dumps(name, ensure_ascii=False)}: {json.dumps(answer)}"
         for name, answer in answers.items()
@@ -283,7 +282,7 @@ def check(programs: Path, release: Path, work: Path) -> None:
         require(not missed, f"{name}: {'; '.join(missed)}")
 
     asked = set()
-    for name, ask in probes(programs, work, port, ["--compat", release.name] if release.name in NEED_COMPAT else []):
+    for name, ask in probes(programs, work, port):
         if name in recorded:
             # A young group needs a moment until all is well.
             eventually(partial(compare, name, ask))

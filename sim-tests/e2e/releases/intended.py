@@ -21,6 +21,10 @@ class Change:
 CHANGES = [
     # Version 2.0.0 refuses a post that cannot have its effect, and so has no warnings.
     Change("JSON API: POST messages, as a new guest", "$.warning is gone", last_release="380f5b27"),
+    # `hub remove` needs --yes, and version 2.0.0 has no --compat that would waive it.
+    Change("hubctl hub remove h3", "code was 0, and is 2", last_release="e4db57e"),
+    Change("hubctl hub remove h3", "$.hub is gone", last_release="e4db57e"),
+    Change("hubctl hub remove h3", "$.staying is gone", last_release="e4db57e"),
 ]
 
 

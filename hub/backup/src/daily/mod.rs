@@ -47,7 +47,10 @@ const WORTHWHILE_BYTES: u64 = 128 << 20;
 #[derive(Debug)]
 pub enum NotMade {
     /// The backup would leave less than this free.
-    NoRoom { reserve_bytes: u64 },
+    NoRoom {
+        /// So much must stay free.
+        reserve_bytes: u64,
+    },
     /// The folder cannot be written.
     Unwritable(AdminError),
     /// The hubs or the peers have not given everything.
@@ -75,6 +78,7 @@ impl DailyFolder {
         Self { dir, known: Mutex::new(Vec::new()), turn: tokio::sync::Mutex::const_new(()) }
     }
 
+    /// Returns the folder that has the backups.
     pub fn path(&self) -> &Path {
         &self.dir
     }

@@ -18,6 +18,7 @@ pub struct Daily {
     pub name: String,
     /// An incomplete backup lacks something, such as a forum whose peers were offline.
     pub is_complete: bool,
+    /// This is what the backup says about itself.
     pub summary: Summary,
 }
 

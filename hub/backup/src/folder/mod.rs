@@ -27,7 +27,7 @@ use crate::{options::SavedOptions, progress::Progress};
 pub const SUMS: &str = "SHA256SUMS";
 /// What `hubctl backup` prints, as JSON.
 pub const CONTENTS: &str = "backup.json";
-/// The visitors' sessions. They are not among the people, whose file earlier releases can read.
+/// The visitors' sessions.
 pub const SESSIONS: &str = "sessions.loop";
 /// The ids of what was deleted and erased. Backups of earlier releases have none.
 pub const TOMBSTONES: &str = "tombstones.loop";
@@ -73,10 +73,15 @@ impl Contents {
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct NextIds {
+    /// The next message gets this id.
     pub next_message: u64,
+    /// This is the limit of messages' ids.
     pub message_limit: u64,
+    /// The next task gets this id.
     pub next_task: u64,
+    /// The next user gets this id.
     pub next_user: u64,
+    /// The next forum gets this id.
     pub next_forum: u64,
 }
 

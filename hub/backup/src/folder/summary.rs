@@ -16,10 +16,13 @@ use super::{CONTENTS, MissingForum, NextIds};
 pub struct Summary {
     /// This is the id of its group, unless its release did not note that.
     pub group: Option<u64>,
+    /// The backup was begun at this Unix time.
     pub begun_at_ms: u64,
     /// The hubs' log had this many records when the backup ended.
     pub records: u64,
+    /// All of its forums were verified.
     pub is_verified: bool,
+    /// It has so many messages.
     pub messages: u64,
     /// This counts the forums and files, including those that other backups share.
     pub bytes: u64,
@@ -47,6 +50,7 @@ struct Size {
 }
 
 impl Summary {
+    /// Reads the summary of the backup in this folder.
     pub fn read(backup: &Path) -> io::Result<Self> {
         let stored: Stored = serde_json::from_reader(BufReader::new(File::open(backup.join(CONTENTS))?))?;
         Ok(Self {

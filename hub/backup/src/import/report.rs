@@ -29,22 +29,34 @@ pub struct ImportReport {
 /// A forum, as it is known here.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Taken {
+    /// This is its id here.
     pub forum: u32,
+    /// This is its title.
     pub title: String,
 }
 
 /// Since the file's beginning.
 #[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Totals {
+    /// So many forums were taken.
     pub forums: u64,
+    /// So many messages were taken.
     pub messages: u64,
+    /// So many users were taken.
     pub users: u64,
+    /// So many accounts were taken.
     pub accounts: u64,
+    /// So many forums were left out.
     pub forums_left_out: u64,
+    /// So many accounts were left out.
     pub accounts_left_out: u64,
+    /// So many messages were left out of the forums that were taken.
     pub messages_left_out: u64,
+    /// So many sessions were taken.
     pub sessions: u64,
+    /// So many sites were taken.
     pub sites: u64,
+    /// So many conversations were taken.
     pub conversations: u64,
 }
 

@@ -18,10 +18,7 @@ pub fn set(
 ) -> io::Result<()> {
     let closed_keys: BTreeSet<_> =
         details.forums.iter().filter(|forum| forum.is_closed).map(|forum| &forum.key).collect();
-    // Hubs up to release 0.4.0 list no details, but say which forums have a password.
-    let is_closed = |forum: &&v1::ForumInfo| {
-        closed_keys.contains(&forum.key) || forum.people.as_ref().is_some_and(|people| people.has_password)
-    };
+    let is_closed = |forum: &&v1::ForumInfo| closed_keys.contains(&forum.key);
     let closed: BTreeSet<u32> = forums.iter().filter(is_closed).map(|forum| forum.forum_id).collect();
 
     for kept in files {

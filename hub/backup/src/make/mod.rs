@@ -99,7 +99,7 @@ impl NewBackup<'_> {
         report.accounts = accounts.len();
         write_people(self.dir, accounts, &forums, sites).map_err(|error| unwritable(self.dir, &error))?;
         self.drop_closed(&mut report, &forums);
-        let details = patiently(async || admin.details().await).await?.unwrap_or_default();
+        let details = patiently(async || admin.details().await).await?;
         locks::set(self.dir, &mut report.forums, &forums, &details)
             .map_err(|error| unwritable(self.dir, &error))?;
         // After the accounts, so that no session is from before its account's password.

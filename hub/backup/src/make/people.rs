@@ -10,8 +10,7 @@ use std::{
 use loop_admin::{Admin, AdminError};
 use loop_proto::{
     import_file::{ImportReader, ImportWriter, PEOPLE},
-    sites::Scope,
-    v1::{self, import_part::Kind as Part, site_entry::Value},
+    v1::{self, import_part::Kind as Part},
 };
 
 use super::steps::{create, patiently, unwritable};
@@ -20,7 +19,6 @@ use crate::{folder::SESSIONS, import::batch::Batch};
 /// The table of sites. It waits in a file without a name, because it is read before the accounts and written after them.
 pub(super) struct SavedSites {
     file: File,
-    has_confined: bool,
 }
 
 impl SavedSites {
@@ -28,7 +26,6 @@ impl SavedSites {
         let cannot_write = |error: io::Error| unwritable(dir, &error);
         let file = tempfile::tempfile_in(dir).map_err(cannot_write)?;
         let mut parts = ImportWriter::new(BufWriter::new(&file)).map_err(cannot_write)?;
-        let mut has_confined = false;
         let mut after = None;
         loop {
             let page = patiently(async || admin.site_entries_after(after.clone()).await).await?;
@@ -36,20 +33,10 @@ impl SavedSites {
             if after.is_none() {
                 break;
             }
-            has_confined |= page.entries.iter().any(is_confined);
             add(&mut parts, Part::Sites(page)).map_err(cannot_write)?;
         }
         parts.end().map(drop).map_err(cannot_write)?;
-        Ok(Self { file, has_confined })
-    }
-}
-
-fn is_confined(entry: &v1::SiteEntry) -> bool {
-    match &entry.value {
-        Some(Value::Confinement(record)) => record.confined && entry.scope != Scope::GROUP.0[..],
-        // An earlier release would restore it as a public chat.
-        Some(Value::Site(site)) => site.desk,
-        _ => false,
+        Ok(Self { file })
     }
 }
 
@@ -61,9 +48,6 @@ pub(super) fn write_people(
     mut sites: SavedSites,
 ) -> io::Result<()> {
     let mut parts = ImportWriter::new(BufWriter::new(create(&dir.join(PEOPLE))?))?;
-    if sites.has_confined {
-        add(&mut parts, Part::HasConfined(true))?;
-    }
     for account in accounts {
         let v1::AccountInfo { user_id, email, password_hash, confirmed, name, opened_at_ms, .. } = account;
         let account = v1::ImportAccount { user_id, email, password_hash, confirmed, name, opened_at_ms };
@@ -90,15 +74,16 @@ pub(super) fn write_people(
     parts.end().map(drop)
 }
 
-/// Writes the sessions, and returns their number. That is `None` if the hubs are of a release that does not list them.
-pub(super) async fn save_sessions(admin: &Admin, dir: &Path) -> Result<Option<usize>, AdminError> {
+/// Writes the sessions, and returns their number.
+pub(super) async fn save_sessions(admin: &Admin, dir: &Path) -> Result<usize, AdminError> {
     let cannot_write = |error: io::Error| unwritable(dir, &error);
     let file = create(&dir.join(SESSIONS)).map_err(cannot_write)?;
     let mut parts = ImportWriter::new(BufWriter::new(file)).map_err(cannot_write)?;
-    let mut count = None;
+    let mut count = 0;
     let mut portion = 0;
-    while let Some(page) = patiently(async || admin.sessions_from(portion).await).await? {
-        *count.get_or_insert(0) += page.sessions.len();
+    loop {
+        let page = patiently(async || admin.sessions_from(portion).await).await?;
+        count += page.sessions.len();
         let mut batch = Batch::default();
         let full = Vec::from_iter(page.sessions.into_iter().filter_map(|session| batch.add(session)));
         for sessions in full.into_iter().chain(batch.take()) {

@@ -23,8 +23,8 @@ pub struct BackupReport {
     pub ids: NextIds,
     /// How many people have an account.
     pub accounts: usize,
-    /// How many sessions it has; nothing: the hubs are of a release that does not list them.
-    pub sessions: Option<usize>,
+    /// How many sessions it has.
+    pub sessions: usize,
     /// The bounds that differ from a new group's, by name.
     pub bounds: BTreeMap<String, u64>,
     /// These are the cluster's options that the operator has set, without the mail password.

@@ -275,9 +275,8 @@ impl Adoption<'_> {
             part: piece(loaded.iter().filter_map(unnamed).collect()),
             state: Bytes::new(),
         };
-        if let Some(taken) = patiently(true, || self.admin.select_images(request.clone())).await? {
-            loaded.retain(|one| taken.uploads.iter().any(|upload| upload.name == name_of(&one.image)));
-        }
+        let taken = patiently(true, || self.admin.select_images(request.clone())).await?;
+        loaded.retain(|one| taken.uploads.iter().any(|upload| upload.name == name_of(&one.image)));
         Ok(())
     }
 

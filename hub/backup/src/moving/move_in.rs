@@ -16,7 +16,7 @@ use bytes::Bytes;
 use loop_admin::{Admin, AdminError};
 use loop_net::private_file;
 use loop_peer::backend::embedded::ImportOptions;
-use loop_proto::{extension::MOVES_LEVEL, v1::import_part::Kind as Part};
+use loop_proto::v1::import_part::Kind as Part;
 use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
 
@@ -102,11 +102,6 @@ impl MoveIn<'_> {
             fs::read_dir(dir).map_err(|error| unreadable(dir, &error))?;
         }
         let group = group(admin).await?;
-        if admin.status().await?.level < MOVES_LEVEL {
-            return Err(AdminError::Impossible(
-                "not all hubs can adopt images yet: upgrade them all, and run this again".to_owned(),
-            ));
-        }
 
         let mut journal = self.read_journal()?;
         let is_imported = journal.imported_into == Some(group);

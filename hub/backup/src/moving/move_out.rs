@@ -20,7 +20,6 @@ use loop_peer::{
     zone::Zone,
 };
 use loop_proto::{
-    extension::MOVES_LEVEL,
     uploads::UploadName,
     v1::{self, fact::Kind as Row},
 };
@@ -68,10 +67,15 @@ pub struct MoveOut<'a> {
 /// What `hubctl move-out` shows.
 #[derive(Debug, Default, Serialize)]
 pub struct MoveOutReport {
+    /// Everything was written into this folder.
     pub folder: String,
+    /// So many forums were written.
     pub forums: u64,
+    /// So many messages were written.
     pub messages: u64,
+    /// So many accounts were written.
     pub accounts: u64,
+    /// So many images were written.
     pub images: u64,
     /// The dates of messages are in this zone.
     pub time_zone: String,
@@ -108,10 +112,6 @@ struct Writer<'a> {
 impl MoveOut<'_> {
     /// Writes the folder.
     pub async fn run(&self, admin: &Admin) -> Result<MoveOutReport, AdminError> {
-        if admin.status().await?.level < MOVES_LEVEL {
-            let why = "not all hubs can say which forums are closed: upgrade them all, and run this again";
-            return Err(AdminError::Impossible(why.to_owned()));
-        }
         let backup = self.dir.join(BACKUP);
         if backup.is_dir() {
             // A run that was interrupted has left it.

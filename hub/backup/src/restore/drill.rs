@@ -80,7 +80,7 @@ impl Seen {
                 };
                 sites.entries.iter().filter(lasts).for_each(|entry| add(&mut self.accounts, entry));
             }
-            // Hubs of earlier releases date an account anew.
+            // An account that has no date in the backup gets one when it is restored.
             Part::Account(account) => {
                 add(&mut self.accounts, &v1::ImportAccount { opened_at_ms: 0, ..account })
             }

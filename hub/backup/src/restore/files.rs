@@ -29,8 +29,6 @@ use crate::{
 
 /// Uploads at once; a hub takes four.
 const AT_ONCE: usize = 3;
-/// The feature level from which on hubs know [`public_path_in`].
-const PUBLIC_FROM_LEVEL: u32 = 26;
 
 /// The files of a backup.
 pub struct FileRestore<'a> {
@@ -44,8 +42,6 @@ pub struct FileRestore<'a> {
     known: BTreeMap<String, usize>,
     /// These are the times of the messages that show an image, in seconds, by their ids.
     dates: &'a BTreeMap<u32, u64>,
-    /// The group lets public images go straight to volunteers.
-    takes_public: bool,
     progress: Progress,
 }
 
@@ -70,8 +66,7 @@ impl<'a> FileRestore<'a> {
         };
         let known = if by_forum.is_empty() { Vec::new() } else { list_images(admin, shown).await? };
         let (damaged, known) = (damaged.iter().map(String::as_str).collect(), known.into_iter().collect());
-        let takes_public = !by_forum.is_empty() && admin.status().await?.level >= PUBLIC_FROM_LEVEL;
-        Ok(Self { dir, entries, damaged, by_forum, known, dates, takes_public, progress })
+        Ok(Self { dir, entries, damaged, by_forum, known, dates, progress })
     }
 
     /// Restores the images of the forum with this key, which is the one in `state`. `only_missing`: it may have most of them.
@@ -183,7 +178,7 @@ impl<'a> FileRestore<'a> {
         // The hub checks one forum. Where others show the image too, or the group knows it, they may have been confined since.
         let is_of_one_forum =
             named.is_some() && image.forums.len() == 1 && !self.known.contains_key(&entry.path);
-        let is_public = image.public && self.takes_public && is_of_one_forum;
+        let is_public = image.public && is_of_one_forum;
         let path = &if is_public { public_path_in(forum_id) } else { UNNAMED_PATH.to_owned() };
         Ok(v1::Upload {
             small: Some(self.upload(admin, path, &entry.file).await?),
@@ -241,13 +236,12 @@ async fn select<'a>(
     let part = piece(described.flat_map(|image| for_each_message(image, dates)).collect());
     let request = v1::ImportRequest { part, state: state.clone() };
 
+    let taken = patiently(true, || admin.select_images(request.clone())).await?;
     let mut images = images.to_vec();
-    if let Some(taken) = patiently(true, || admin.select_images(request.clone())).await? {
-        images.retain(|(entry, _)| {
-            let name = name_of(entry);
-            taken.uploads.iter().any(|image| image.name == name)
-        });
-    }
+    images.retain(|(entry, _)| {
+        let name = name_of(entry);
+        taken.uploads.iter().any(|image| image.name == name)
+    });
     Ok(images)
 }
 

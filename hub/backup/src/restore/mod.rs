@@ -67,21 +67,6 @@ impl Restore<'_> {
         let own = group(admin).await?;
         let newer = Newer::beside(source);
         let backup = Arc::new(BackupReader::open(dir, &newer, self.progress)?);
-        if backup.has_confinement() {
-            // Hubs of an earlier release would leave open what is confined.
-            let action = Some(v1::site_request::Action::ShowConfinement(v1::NoArguments {}));
-            admin.site(v1::SiteRequest { action, ..Default::default() }).await.map_err(|error| match error {
-                AdminError::Refused { .. } => AdminError::Impossible(format!("these hubs do not know confined forums or support desks ({error}): upgrade them first. Nothing was restored")),
-                error => error,
-            })?;
-        }
-        if backup.has_entry(|value| {
-            matches!(value, v1::site_entry::Value::Device(_) | v1::site_entry::Value::Paper(_))
-        }) {
-            // Hubs of an earlier release would drop the bans without a word.
-            let list = v1::DevicesRequest { action: v1::DeviceAction::List.into(), ..Default::default() };
-            admin.devices(list).await?;
-        }
         let index = read_index(dir)?;
         let is_own = backup.group == Some(own);
         let has_files = index.is_some();
@@ -123,11 +108,8 @@ impl Restore<'_> {
             refused.extend(crate::options::restore(admin, &backup.options).await?);
         }
         sender.send_details(&backup.details).await?;
-        let (mut imported, sessions) = sender.end().await?;
+        let mut imported = sender.end().await?;
 
-        if sessions > 0 && !is_own {
-            refused.push(format!("{sessions} sessions, because hubs of an earlier release cannot take them"));
-        }
         if is_repeated && !is_own {
             imported.note_if_nothing_was_missing();
         }
@@ -176,7 +158,6 @@ impl Restore<'_> {
                 .sessions()
                 .await?
                 .into_iter()
-                .flatten()
                 // No backup can have those that began after it.
                 .filter(|one| one.created_at_s <= backup.made_at_ms / 1000)
                 .map(|one| (one.id, one.user_id))
@@ -195,11 +176,7 @@ impl Restore<'_> {
 
     /// Checks what the group has, which costs nothing in a new one. Also returns the keys of the forums that need no repair.
     async fn find_damage(&self, admin: &Admin) -> Result<(CheckReport, BTreeSet<Bytes>), AdminError> {
-        let found = if admin.can_check().await? {
-            check(admin, self.progress).await?
-        } else {
-            CheckReport::default()
-        };
+        let found = check(admin, self.progress).await?;
         let (forums, _) = admin.forums(None, u32::MAX).await?;
         let intact = forums.into_iter().filter(|forum| found.intact.contains(&forum.forum_id));
         let intact = intact.map(|forum| forum.key).collect();

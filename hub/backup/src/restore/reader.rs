@@ -392,11 +392,6 @@ impl BackupReader {
         self.people().any(|part| matches!(&part, Part::Sites(sites) if has(sites)))
     }
 
-    /// Whether it has a support desk, or says of anything that it is confined, or that it is not.
-    pub fn has_confinement(&self) -> bool {
-        !self.desks.is_empty() || !self.confinements.is_empty()
-    }
-
     /// All pieces after the head, in the order in which hubs take them. Returns how many messages are too long for that.
     pub fn read(&self, emit: Emit<'_>) -> io::Result<u64> {
         let users = self.users.values().map(|user| Ok(Row::UserStored(import::user(user.decode()))));

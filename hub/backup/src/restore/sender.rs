@@ -10,9 +10,8 @@ use std::{
 
 use bytes::Bytes;
 use loop_admin::{Admin, AdminError};
-use loop_atomjump::import::why_useless;
 use loop_proto::{
-    extension::{DETAILS_MAX, MOVES_LEVEL},
+    extension::DETAILS_MAX,
     v1::{self, fact::Kind as Row, import_part::Kind as Part, site_entry::Value},
 };
 use prost::Message;
@@ -33,14 +32,10 @@ const AT_ONCE: usize = 8;
 
 const KEPT: &str = "an earlier backup was restored here. Its people's later logins and subscriptions are not restored. The policy \
                     for sites, the settings of its forums, and passwords that have changed here stay. A new server gets them all";
-const LINKS: &str = "links in mails that were sent before may be refused: they need a backup and hubs of version 0.3.0 or later, and a \
+const LINKS: &str = "links in mails that were sent before may be refused: they need a backup of version 0.3.0 or later, and a \
                      server that no visitor has reached before the restore";
-const LOUD: &str =
-    "hubs of an earlier release know no drills: whatever is written here is mailed, and sent to webhooks";
 const NO_KEY: &str = "the backup's `message.key` is missing or damaged. Its private messages are restored all the same, and this server \
                       keeps its own key. Only the ciphertexts in the old server's peers need the old one";
-const NO_DETAILS: &str = "hubs of an earlier release cannot take the languages of accounts, nor these settings of forums: sharing between \
-                          browsers, the number of copies, and owners without an account";
 
 /// A piece that the hubs have taken.
 struct Taken {
@@ -55,16 +50,11 @@ struct Taken {
 pub struct Sender<'a> {
     admin: &'a Admin,
     state: State,
-    /// Hubs of an earlier release drop this from the state.
-    is_drill: bool,
     in_flight: JoinSet<Result<Taken, AdminError>>,
     totals: v1::ImportTotals,
     report: ImportReport,
     /// Forums that have got messages without their images, with the state for these.
     without_images: BTreeMap<Bytes, Bytes>,
-    /// What hubs of an earlier release cannot take.
-    sessions_left_out: usize,
-    whispers_left_out: usize,
 }
 
 impl<'a> Sender<'a> {
@@ -80,24 +70,17 @@ impl<'a> Sender<'a> {
         Ok(Self {
             admin,
             state: State::default().with(&first)?,
-            is_drill,
             in_flight: JoinSet::new(),
             totals: v1::ImportTotals::default(),
             report: ImportReport::default(),
             without_images: BTreeMap::new(),
-            sessions_left_out: 0,
-            whispers_left_out: 0,
         })
     }
 
     /// Asks what earlier backups of the same group have brought, and changes nothing.
     pub async fn survey(&self, head: v1::ImportHead) -> Result<v1::ImportReply, AdminError> {
         let part = v1::ImportPart { kind: Some(Part::Survey(head)) }.encode_to_vec().into();
-        match hand_over(self.admin, part, self.state.bytes.clone(), true).await {
-            // Hubs of an earlier release do not know this piece.
-            Err(AdminError::Refused { code, .. }) if code == "InvalidArgument" => Ok(Default::default()),
-            reply => reply,
-        }
+        hand_over(self.admin, part, self.state.bytes.clone(), true).await
     }
 
     /// Has the hubs find a place for the backup's ids, and give up what it has withdrawn.
@@ -121,20 +104,18 @@ impl<'a> Sender<'a> {
 
     /// Tells the hubs what a newer backup knows to be deleted.
     pub async fn send_tombstones(&mut self, pages: &[v1::TombstonePage]) -> Result<(), AdminError> {
-        if self.state.read.has_end {
-            for page in pages {
-                self.send(Part::Tombstones(page.clone())).await?;
-            }
+        for page in pages {
+            self.send(Part::Tombstones(page.clone())).await?;
         }
         Ok(())
     }
 
     /// Says what this restore cannot do.
     fn note_limits(&mut self, backup: &BackupReader, entries: usize, sessions: usize) {
-        let v1::ImportState { is_later, is_repeated, is_faithful, users_raised, .. } = self.state.read;
+        let v1::ImportState { is_later, is_repeated, users_raised, .. } = self.state.read;
         let has_key = backup.has_entry(|value| matches!(value, Value::LinkKey(_)));
         let has_mailed = has_key || backup.has_entry(|value| matches!(value, Value::Contact(_)));
-        let loses_links = has_mailed && !is_repeated && !(has_key && is_faithful && users_raised == 0);
+        let loses_links = has_mailed && !is_repeated && !(has_key && users_raised == 0);
         let withdrawn = format!(
             "{entries} guests' addresses, invitations or items of inboxes and {sessions} sessions have ended, because this later backup lacks them"
         );
@@ -143,7 +124,6 @@ impl<'a> Sender<'a> {
             (is_later, KEPT),
             (loses_links, LINKS),
             (backup.has_lost_key, NO_KEY),
-            (self.is_drill && !is_faithful, LOUD),
         ];
         self.report
             .notes
@@ -188,10 +168,6 @@ impl<'a> Sender<'a> {
                         v1::BackupForum { is_intact: intact.contains(&forum.key), ..backup.summary(&forum) };
                     self.forum(forum, told, files).await?;
                 }
-                Part::Visitors(visitors) if !self.state.read.has_end => {
-                    self.sessions_left_out += visitors.sessions.len()
-                }
-                Part::Tombstones(_) if !self.state.read.has_end => {}
                 other => {
                     self.settle(0).await?;
                     self.send(other).await?;
@@ -203,9 +179,7 @@ impl<'a> Sender<'a> {
         let too_long = reading.await.map_err(io::Error::other).and_then(|read| read);
         let too_long = too_long
             .map_err(|error| AdminError::Unfinished(format!("cannot read the backup to its end: {error}")))?;
-        self.leave_out(too_long, "they are longer than hubs allow");
-        let why = "they are private and name only an address, which hubs of an earlier release refuse";
-        self.leave_out(self.whispers_left_out as u64, why);
+        self.note_too_long(too_long);
         for (key, state) in std::mem::take(&mut self.without_images) {
             files.images_of(self.admin, &key, &state, true).await?;
         }
@@ -214,13 +188,6 @@ impl<'a> Sender<'a> {
 
     /// Sends the details of forums, accounts and sites, which must be there by now.
     pub async fn send_details(&mut self, all: &v1::Details) -> Result<(), AdminError> {
-        if *all == v1::Details::default() {
-            return Ok(());
-        }
-        if self.admin.status().await?.level < MOVES_LEVEL {
-            self.report.notes.push(NO_DETAILS.to_owned());
-            return Ok(());
-        }
         let forums = all
             .forums
             .chunks(DETAILS_MAX)
@@ -244,17 +211,15 @@ impl<'a> Sender<'a> {
         Ok(())
     }
 
-    /// Lets visitors in. Returns what the hubs have taken, and how many sessions they could not.
-    pub async fn end(mut self) -> Result<(ImportReport, usize), AdminError> {
-        let mut after = self.state.read.is_faithful.then_some(0);
+    /// Lets visitors in. Returns what the hubs have taken.
+    pub async fn end(mut self) -> Result<ImportReport, AdminError> {
+        let mut after = Some(0);
         while let Some(forum) = after {
             self.send(Part::Rejoin(forum)).await?;
             after = Some(self.state.read.rejoined_through).filter(|next| *next != 0);
         }
-        if self.state.read.has_end {
-            self.send(Part::End(v1::ImportEnd {})).await?;
-        }
-        Ok((self.report, self.sessions_left_out))
+        self.send(Part::End(v1::ImportEnd {})).await?;
+        Ok(self.report)
     }
 
     async fn forum(
@@ -273,18 +238,12 @@ impl<'a> Sender<'a> {
     }
 
     /// Returns how many messages they are.
-    async fn rows(&mut self, mut part: v1::ImportRows) -> Result<u64, AdminError> {
+    async fn rows(&mut self, part: v1::ImportRows) -> Result<u64, AdminError> {
         let (count, key) = (part.rows.len(), part.forum_key.clone());
         match part.rows.first().and_then(|row| row.kind.as_ref()) {
             // A later run leaves the subscriptions of a forum alone once it has a message.
             Some(Row::SubscriptionStored(_)) => self.send(Part::Rows(part)).await.map(|_| 0),
-            Some(Row::MessageStored(_)) => {
-                if !self.state.read.has_end {
-                    part.rows.retain(|row| !matches!(&row.kind, Some(Row::MessageStored(row)) if why_useless(row).is_some()));
-                    self.whispers_left_out += count - part.rows.len();
-                }
-                self.start(Part::Rows(part), key).await.map(|()| count as u64)
-            }
+            Some(Row::MessageStored(_)) => self.start(Part::Rows(part), key).await.map(|()| count as u64),
             _ => self.start(Part::Rows(part), key).await.map(|()| 0),
         }
     }
@@ -341,10 +300,11 @@ impl<'a> Sender<'a> {
         after.messages.saturating_sub(before.messages)
     }
 
-    fn leave_out(&mut self, messages: u64, why: &str) {
+    fn note_too_long(&mut self, messages: u64) {
         if messages > 0 {
             self.totals.messages_left_out += messages;
-            self.report.add(self.totals, format!("{messages} messages: {why}"), REMARKS_MAX);
+            let remark = format!("{messages} messages: they are longer than hubs allow");
+            self.report.add(self.totals, remark, REMARKS_MAX);
         }
     }
 }

@@ -9,7 +9,6 @@ use crate::names::PeerRef;
 
 /// What can be done with the archive.
 #[derive(Clone, Debug, Subcommand)]
-#[non_exhaustive]
 pub enum ArchiveCommand {
     /// Switch the archive on, and print the recovery key. Run it again to see the key again
     On,

@@ -94,107 +94,13 @@ pub struct Args {
     // A hub answers or gives up within 11 s. A distant operator needs 3 s more for TCP, TLS, the request and a lost packet.
     #[arg(long, value_name = "SECONDS", default_value = "15", value_parser = seconds, global = true)]
     pub timeout: Duration,
-    /// Behave as this release does where later ones differ, for scripts that were written for it
-    #[arg(long, value_name = "RELEASE", env = "LOOP_HUBCTL_COMPAT", global = true, hide = true)]
-    pub compat: Option<Release>,
     /// What to do
     #[command(subcommand)]
     pub command: Command,
 }
 
-/// A release whose behaviour a script can ask for, where it contradicts that of later ones.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum Release {
-    /// As the next one; also, `hub remove` needs no --yes, and there are no exit codes above 4.
-    #[value(name = "e4db57e")]
-    Format1,
-    /// A drain that was accepted exits with 0, also if no peer can take the forums.
-    #[value(name = "6f0cca18")]
-    Format2,
-}
-
-// Programs may match `Command` exhaustively, so it gets no new variants. This type is not exported, and can.
-#[derive(Clone, Debug, Subcommand)]
-#[non_exhaustive]
-pub enum DataCommand {
-    /// Keep an encrypted archive on peers, from which one key brings a lost server back
-    #[command(subcommand)]
-    Archive(ArchiveCommand),
-    /// Erase a message, an image or a person from every hub and peer, or set for how long messages are kept
-    #[command(subcommand)]
-    Erase(EraseCommand),
-    /// Keep a site, a forum, or all forums with a password off volunteers' machines
-    ///
-    /// Confined forums and their images are stored only on anchors, and on the peers that `confine allow` names.
-    #[command(subcommand)]
-    Confine(ConfineCommand),
-    /// Invite academics' devices to the closed circle, list and ban them, and delist papers
-    #[command(subcommand)]
-    Device(DeviceCommand),
-    /// Show or change the options that hold for all hubs, such as the mail settings
-    #[command(subcommand)]
-    Config(ConfigCommand),
-    /// List the hubs' background duties, such as erasure, mail and the archive, with their last success and error
-    Duties,
-    /// End a problem that you have decided to live with. It comes back if its cause does
-    Accept {
-        /// The problem
-        problem: Acceptable,
-    },
-    /// Check all copies of forums, images and published files, and each hub's own files, and repair the damaged ones
-    ///
-    /// The hubs also do this by themselves, once a week. Exit codes: 0 all is intact or was repaired, 1 damage
-    /// remains, 6 some copies could not be checked.
-    Check,
-    /// Decrypt the private messages that a recovery or an import had no key for
-    ///
-    /// Exit codes: 0 none is left, 1 some need another key or are damaged, 6 some forums could not be read.
-    Decrypt {
-        /// The file `message.key` in a backup of the old server, or in its folder `anchor`
-        #[arg(value_name = "FILE")]
-        key_file: PathBuf,
-    },
-    /// Move an AtomJump server in, from its dump and its folder of images
-    ///
-    /// It ends with a report of what came over, what did not, and what to do next. If it is interrupted, run it again in
-    /// the same folder. Exit codes: 0 done, 1 the hubs have left something out, 6 not finished, 7 nothing was
-    /// imported, because the dump is unreadable or has warnings.
-    MoveIn(MoveInArgs),
-    /// Write this server as SQL and images for an AtomJump server
-    ///
-    /// It writes only what every visitor may read, and lists what it leaves out. Exit codes: 0 done, 6 some forums or images
-    /// could not be read.
-    MoveOut(MoveOutArgs),
-    /// Make the images of imported messages uploads, which erasures reach and which stay as private as their messages
-    ///
-    /// The images keep their addresses. Published files of the same names are removed.
-    AdoptImages {
-        /// The old server's folder `images/im`. Without it, the files that an earlier import has published are taken
-        #[arg(value_name = "DIR")]
-        dir: Option<PathBuf>,
-    },
-    /// Show or change whether AtomJump's plugins may change the texts of messages
-    ///
-    /// Only the plugins of a peer that is listed in --plugin-peers and trusted by `confine allow` can do so.
-    PluginTexts {
-        /// The new setting
-        switch: Option<Switch>,
-    },
-    /// Replace the server's secrets after a leak, and end the sessions and codes that they have granted
-    ///
-    /// It says who will notice, and asks. Old messages stay readable. If it is interrupted, run it again. Exit codes: 0 done,
-    /// 6 the hubs have not finished.
-    Rotate(rotate::RotateArgs),
-    /// Show the hubs' time, or confirm it after a jump
-    #[command(subcommand)]
-    Clock(ClockCommand),
-    /// Print a link that logs your browser in to the dashboard. It works once, within 15 minutes
-    Dashboard,
-}
-
 /// A problem that has no end unless the operator accepts it.
 #[derive(Clone, Copy, Debug, ValueEnum)]
-#[non_exhaustive]
 pub enum Acceptable {
     /// The key of some private messages is lost for good
     #[value(alias = "unreadable_messages")]
@@ -214,7 +120,6 @@ impl Acceptable {
 }
 
 #[derive(Clone, Copy, Debug, Subcommand)]
-#[non_exhaustive]
 pub enum ClockCommand {
     /// Show the time by the hubs' clocks, and how much of it was jumped over
     Show,
@@ -407,9 +312,79 @@ pub enum Command {
     /// Create and manage sites: their settings, moderators, bans and inboxes, and who may make them
     #[command(subcommand)]
     Site(SiteCommand),
-    /// `erase`, and the other commands about stored data.
-    #[command(flatten)]
-    Erase(DataCommand),
+    /// Keep an encrypted archive on peers, from which one key brings a lost server back
+    #[command(subcommand)]
+    Archive(ArchiveCommand),
+    /// Erase a message, an image or a person from every hub and peer, or set for how long messages are kept
+    #[command(subcommand)]
+    Erase(EraseCommand),
+    /// Keep a site, a forum, or all forums with a password off volunteers' machines
+    ///
+    /// Confined forums and their images are stored only on anchors, and on the peers that `confine allow` names.
+    #[command(subcommand)]
+    Confine(ConfineCommand),
+    /// Invite academics' devices to the closed circle, list and ban them, and delist papers
+    #[command(subcommand)]
+    Device(DeviceCommand),
+    /// Show or change the options that hold for all hubs, such as the mail settings
+    #[command(subcommand)]
+    Config(ConfigCommand),
+    /// List the hubs' background duties, such as erasure, mail and the archive, with their last success and error
+    Duties,
+    /// End a problem that you have decided to live with. It comes back if its cause does
+    Accept {
+        /// The problem
+        problem: Acceptable,
+    },
+    /// Check all copies of forums, images and published files, and each hub's own files, and repair the damaged ones
+    ///
+    /// The hubs also do this by themselves, once a week. Exit codes: 0 all is intact or was repaired, 1 damage
+    /// remains, 6 some copies could not be checked.
+    Check,
+    /// Decrypt the private messages that a recovery or an import had no key for
+    ///
+    /// Exit codes: 0 none is left, 1 some need another key or are damaged, 6 some forums could not be read.
+    Decrypt {
+        /// The file `message.key` in a backup of the old server, or in its folder `anchor`
+        #[arg(value_name = "FILE")]
+        key_file: PathBuf,
+    },
+    /// Move an AtomJump server in, from its dump and its folder of images
+    ///
+    /// It ends with a report of what came over, what did not, and what to do next. If it is interrupted, run it again in
+    /// the same folder. Exit codes: 0 done, 1 the hubs have left something out, 6 not finished, 7 nothing was
+    /// imported, because the dump is unreadable or has warnings.
+    MoveIn(MoveInArgs),
+    /// Write this server as SQL and images for an AtomJump server
+    ///
+    /// It writes only what every visitor may read, and lists what it leaves out. Exit codes: 0 done, 6 some forums or images
+    /// could not be read.
+    MoveOut(MoveOutArgs),
+    /// Make the images of imported messages uploads, which erasures reach and which stay as private as their messages
+    ///
+    /// The images keep their addresses. Published files of the same names are removed.
+    AdoptImages {
+        /// The old server's folder `images/im`. Without it, the files that an earlier import has published are taken
+        #[arg(value_name = "DIR")]
+        dir: Option<PathBuf>,
+    },
+    /// Show or change whether AtomJump's plugins may change the texts of messages
+    ///
+    /// Only the plugins of a peer that is listed in --plugin-peers and trusted by `confine allow` can do so.
+    PluginTexts {
+        /// The new setting
+        switch: Option<Switch>,
+    },
+    /// Replace the server's secrets after a leak, and end the sessions and codes that they have granted
+    ///
+    /// It says who will notice, and asks. Old messages stay readable. If it is interrupted, run it again. Exit codes: 0 done,
+    /// 6 the hubs have not finished.
+    Rotate(rotate::RotateArgs),
+    /// Show the hubs' time, or confirm it after a jump
+    #[command(subcommand)]
+    Clock(ClockCommand),
+    /// Print a link that logs your browser in to the dashboard. It works once, within 15 minutes
+    Dashboard,
     /// List accounts and the forums they own
     #[command(subcommand)]
     Accounts(AccountsCommand),

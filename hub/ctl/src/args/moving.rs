@@ -6,7 +6,6 @@ use clap::{Args, ValueEnum};
 use loop_peer::{backend::embedded::TextEncoding, zone::Zone};
 
 #[derive(Clone, Debug, Args)]
-#[non_exhaustive]
 pub struct MoveInArgs {
     /// The dump of the old server's database: a file, a folder or an archive
     #[arg(value_name = "DUMP")]
@@ -35,7 +34,6 @@ pub struct MoveInArgs {
 }
 
 #[derive(Clone, Debug, Args)]
-#[non_exhaustive]
 pub struct MoveOutArgs {
     /// A new folder
     #[arg(value_name = "DIR")]
@@ -50,7 +48,6 @@ pub struct MoveOutArgs {
 
 /// The position of a switch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-#[non_exhaustive]
 pub enum Switch {
     On,
     Off,

@@ -111,13 +111,11 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
     async fn wait_until_safe(&self, until: Instant) -> Result<(), AdminError> {
         loop {
             let failure = match self.admin.overview().await {
-                Ok(Some(overview)) if overview.is_safe => return Ok(()),
-                Ok(Some(overview)) => {
+                Ok(overview) if overview.is_safe => return Ok(()),
+                Ok(overview) => {
                     AdminError::Unfinished(format!("no peer has a complete archive. {}", overview.loss))
                 }
                 Err(error) => error,
-                // Hubs before 0.4.0 give no verdict.
-                Ok(None) => return Ok(()),
             };
             if Instant::now() >= until {
                 return Err(failure);

@@ -70,7 +70,7 @@ impl Source {
         match self {
             _ if !saved.is_empty() => Ok(saved),
             Self::Peer(peer) => Err(AdminError::NotFound(format!(
-                "p{peer} offers no saved messages. If it has version 0.3.0, upgrade it, or name a copy of its folder `forgotten` with --folder"
+                "p{peer} offers no saved messages. If you have a copy of its folder `forgotten`, name that with --folder"
             ))),
             Self::Folder(dir) => Err(AdminError::NotFound(format!(
                 "{} has no saved messages: name a peer's folder `forgotten`",

@@ -54,8 +54,7 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
         if !matches!(command, ConfineCommand::Show { .. }) {
             self.warn_of_refusals().await?;
         }
-        let volunteers_read =
-            self.admin.overview().await.ok().flatten().map(|overview| overview.volunteers_read);
+        let volunteers_read = self.admin.overview().await.ok().map(|overview| overview.volunteers_read);
         self.print(&ConfinementView { subject, volunteers_read, info })
     }
 }

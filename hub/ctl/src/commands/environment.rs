@@ -31,8 +31,6 @@ pub struct Environment<I, O, E> {
 pub(super) struct Run<I, O, E> {
     pub admin: Admin,
     pub json: bool,
-    /// A script of an earlier release is running.
-    pub compat: bool,
     pub width: Width,
     pub env: Environment<I, O, E>,
 }

@@ -122,7 +122,7 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
         }
         if Some(wanted) != shown.retention {
             if !asked.off && !asked.yes {
-                // Hubs of earlier releases do not count.
+                // The count only helps to decide, so the question is asked without it if the hubs cannot count now.
                 let preview = self.ask_site(site, forum, Action::PreviewRetention(wanted)).await;
                 let now = preview
                     .map(|reply| format!(" Now that is {}.", ErasedView::new(reply, true).summary()))

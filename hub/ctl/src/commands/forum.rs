@@ -148,7 +148,7 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
     /// existing forum stays a name, and so does a plain number for a command that `opens` forums.
     async fn by_id_or_name(&mut self, typed: &str, opens: bool) -> Result<(Admin, String), AdminError> {
         let id = typed.parse().ok().map(|ForumRef(id)| id);
-        if self.compat || typed == "-" || self.json && id.is_none() {
+        if typed == "-" || self.json && id.is_none() {
             return Ok((self.admin.clone(), told(typed, &mut self.env.input)?));
         }
         let by_name = self.which(None, Some(typed))?;

@@ -13,7 +13,6 @@ mod drain;
 mod environment;
 mod erase;
 mod events;
-mod exit_codes;
 mod folder;
 mod forum;
 mod moving;

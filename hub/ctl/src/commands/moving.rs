@@ -10,10 +10,7 @@ use std::{
 use loop_admin::AdminError;
 use loop_backup::{ImageFiles, MoveIn, MoveOut, adopt_images, belong_to_an_import, unreadable};
 use loop_peer::backend::embedded::ImportOptions;
-use loop_proto::{
-    extension::MOVES_LEVEL,
-    uploads::{UploadName, without_mount},
-};
+use loop_proto::uploads::{UploadName, without_mount};
 
 use super::{environment::Run, folder::Found};
 use crate::{
@@ -87,9 +84,7 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
             return Ok(found);
         }
         let progress = progress::in_items(self.is_watched());
-        if self.admin.status().await?.level < MOVES_LEVEL
-            || !belong_to_an_import(&self.admin, &files, progress).await?
-        {
+        if !belong_to_an_import(&self.admin, &files, progress).await? {
             return Err(AdminError::Impossible(format!(
                 "nothing was published, because {count} files look like images of an AtomJump server, which may be private. Import its \
                  messages first, and then run `hubctl adopt-images DIR`. If everybody may see these files, give them other names"

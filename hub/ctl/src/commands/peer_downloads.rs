@@ -71,7 +71,7 @@ pub async fn offers_device(admin: &Admin) -> Option<bool> {
     }
 
     // A download that nobody has published is from the hub's package, which brings both programs.
-    Some(admin.overview().await.ok()??.has_downloads)
+    Some(admin.overview().await.ok()?.has_downloads)
 }
 
 fn choose(named: &[PathBuf]) -> Result<Choice, AdminError> {

@@ -16,7 +16,7 @@ use crate::{
 impl<I: Read, O: Write, E: Write> Run<I, O, E> {
     pub(super) async fn status(&mut self) -> Result<(), AdminError> {
         let mut reply = self.admin.diagnose(false).await?;
-        if self.json || self.compat {
+        if self.json {
             reply.overview = None;
         }
         let status = StatusView::diagnosed(reply);
@@ -35,9 +35,6 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
 
     pub(super) async fn duties(&mut self) -> Result<(), AdminError> {
         let duties = self.admin.diagnose(false).await?.diagnosis.unwrap_or_default().duties;
-        if duties.is_empty() {
-            return Err(AdminError::Impossible("this hub does not list its duties: upgrade it".to_owned()));
-        }
         self.print(&DutiesView { duties })
     }
 
@@ -49,9 +46,6 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
 
     /// Warns of the requests that fail now. It follows each order that can make some fail.
     pub(super) async fn warn_of_refusals(&mut self) -> Result<(), AdminError> {
-        if self.compat {
-            return Ok(());
-        }
         // The order has been carried out, so its exit code must not depend on this question.
         let diagnosis = self.admin.diagnose(true).await.ok().and_then(|reply| reply.diagnosis);
         for clause in refusals_in_words(&diagnosis.unwrap_or_default().refused) {

@@ -19,7 +19,7 @@ use serde_json::Value;
 use super::{
     drain::Drain,
     environment::{Environment, Run},
-    exit_codes, folder, peer_downloads,
+    folder, peer_downloads,
     publish::{self, Publish},
     rotate,
     watch::{self, MIGRATIONS_MAX},
@@ -27,7 +27,7 @@ use super::{
 use crate::{
     amount::Setting,
     args::{
-        Args, ClockCommand, Command, DataCommand, Release,
+        Args, ClockCommand, Command,
         ids::AccountRef,
         invite::{Invite, InviteCommand},
         subcommands::{
@@ -52,24 +52,12 @@ pub async fn run<I: Read, O: Write, E: Write>(
     env: Environment<I, O, E>,
 ) -> Result<(), AdminError> {
     let admin = match &args.command {
-        Command::Erase(DataCommand::Rotate(asked)) if asked.all => {
-            rotate::after_earlier_rotation(|| admin(args)).await?
-        }
+        Command::Rotate(asked) if asked.all => rotate::after_earlier_rotation(|| admin(args)).await?,
         command if command.asks_hubs() => admin(args)?,
         _ => Admin::new(&[], args.timeout)?,
     };
     let width = if args.wide { Width::WIDE } else { env.terminal.unwrap_or(Width::USUAL) };
-    let mut command = args.command.clone();
-    if let Command::Hub(HubCommand::Remove { yes, .. }) = &mut command {
-        *yes |= args.compat == Some(Release::Format1);
-    }
-    match (
-        Run { admin, json: args.json, compat: args.compat.is_some(), width, env }.run(&command).await,
-        args.compat,
-    ) {
-        (Err(error), Some(release)) => exit_codes::result_in(release, &command, error),
-        (result, _) => result,
-    }
+    Run { admin, json: args.json, width, env }.run(&args.command).await
 }
 
 fn admin(args: &Args) -> Result<Admin, AdminError> {
@@ -116,30 +104,28 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
             Command::Migrations { watch, interval_ms } => self.migrations(*watch, *interval_ms).await,
             Command::Plan { carry_out, yes } => self.plan(*carry_out, *yes).await,
             Command::Verify { forum, within } => self.verify(forum.0.get(), *within).await,
-            Command::Erase(DataCommand::Confine(command)) => self.confine(command).await,
-            Command::Erase(DataCommand::Device(command)) => self.device(command).await,
-            Command::Erase(DataCommand::Archive(command)) => self.archive(command).await,
-            Command::Erase(DataCommand::Config(command)) => self.config(command).await,
-            Command::Erase(DataCommand::Duties) => self.duties().await,
-            Command::Erase(DataCommand::Accept { problem }) => self.accept(*problem).await,
-            Command::Erase(DataCommand::Check) => self.check().await,
-            Command::Erase(DataCommand::Decrypt { key_file }) => self.decrypt(key_file).await,
-            Command::Erase(DataCommand::MoveIn(args)) => self.move_in(args).await,
-            Command::Erase(DataCommand::MoveOut(args)) => self.move_out(args).await,
-            Command::Erase(DataCommand::AdoptImages { dir }) => self.adopt_images(dir.as_deref()).await,
-            Command::Erase(DataCommand::PluginTexts { switch }) => self.plugin_texts(*switch).await,
-            Command::Erase(DataCommand::Rotate(args)) => self.rotate(args).await,
-            Command::Erase(DataCommand::Clock(command)) => self.clock(*command).await,
-            Command::Erase(DataCommand::Dashboard) => {
-                self.print(&LoginLinkView { link: self.admin.login_link().await? })
-            }
+            Command::Confine(command) => self.confine(command).await,
+            Command::Device(command) => self.device(command).await,
+            Command::Archive(command) => self.archive(command).await,
+            Command::Config(command) => self.config(command).await,
+            Command::Duties => self.duties().await,
+            Command::Accept { problem } => self.accept(*problem).await,
+            Command::Check => self.check().await,
+            Command::Decrypt { key_file } => self.decrypt(key_file).await,
+            Command::MoveIn(args) => self.move_in(args).await,
+            Command::MoveOut(args) => self.move_out(args).await,
+            Command::AdoptImages { dir } => self.adopt_images(dir.as_deref()).await,
+            Command::PluginTexts { switch } => self.plugin_texts(*switch).await,
+            Command::Rotate(args) => self.rotate(args).await,
+            Command::Clock(command) => self.clock(*command).await,
+            Command::Dashboard => self.print(&LoginLinkView { link: self.admin.login_link().await? }),
             Command::Backup { dir, without_majority } => self.backup(dir, *without_majority).await,
             Command::Restore { dir, drill } => self.restore(dir, *drill).await,
             Command::Bounds(command) => self.bounds(command).await,
             Command::Static(command) => self.published(command).await,
             Command::Import { file } => self.import(file).await,
             Command::Account(command) => self.account(command).await,
-            Command::Erase(DataCommand::Erase(command)) => self.erase(command).await,
+            Command::Erase(command) => self.erase(command).await,
             Command::Site(command) => self.site(command).await,
             Command::Accounts(command) => self.accounts(command).await,
             Command::Limits { limit } => self.limits(*limit).await,
@@ -163,7 +149,7 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
 
     async fn limits(&mut self, limit: u32) -> Result<(), AdminError> {
         let mut view = LimitsView::from(self.admin.held_back(limit).await?);
-        view.overloads = self.admin.overview().await?.unwrap_or_default().overloads;
+        view.overloads = self.admin.overview().await?.overloads;
         let (peers, names) = (view.peers(), self.names().await?);
         self.print(&Named::new(view, peers, &names))
     }
@@ -386,7 +372,7 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
             None => {
                 let owner = invite.owner.as_deref().unwrap_or("operator");
                 let made = self.admin.invite(owner, invite.expires, invite.uses).await?;
-                // The code is shown only once it is restricted. Without that, hubs of an earlier version will do.
+                // The code is shown only once it is restricted.
                 let restriction = made
                     .info
                     .as_ref()
@@ -396,7 +382,8 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
                     Err(error) if invite.archive_only => return Err(error),
                     reply => reply.is_ok_and(|reply| reply.key_id.is_empty()),
                 };
-                let overview = self.admin.overview().await.ok().flatten();
+                // The code exists, so it is shown even if this question fails.
+                let overview = self.admin.overview().await.ok();
                 let made = InviteView::from(made)
                     .with_archive(invite.archive_only, lacks_archive)
                     .with_downloads(overview.as_ref().map(|overview| overview.has_downloads))
@@ -448,7 +435,7 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
         let verified = self.admin.verify_forum_within(forum, within);
         let verified = awaited("comparing all copies", self.is_watched(), verified).await?;
         let mut view = VerifyView::new(forum, verified, &names);
-        if view.verdict != Verdict::Unanswered && self.admin.can_check().await? {
+        if view.verdict != Verdict::Unanswered {
             view.add_check(
                 &awaited("checking all copies", self.is_watched(), self.admin.check_forum(forum, false))
                     .await?,

@@ -11,9 +11,6 @@ use crate::{
     view::{SiteList, SiteView},
 };
 
-/// The feature level from which on sites can be support desks.
-const DESKS_LEVEL: u32 = 24;
-
 impl<I: Read, O: Write, E: Write> Run<I, O, E> {
     pub(super) async fn site(&mut self, command: &SiteCommand) -> Result<(), AdminError> {
         use SiteCommand as C;
@@ -46,8 +43,8 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
                     .await;
             }
             C::Create { name, owner, origins, confined, members_only, desk } => {
-                self.check_kind(*desk).await?;
-                let confinement = self.new_confinement(*confined, *members_only).await?;
+                let confinement = v1::Confinement { confined: *confined, members_only: *members_only };
+                let confinement = (*confined || *members_only).then_some(confinement);
                 let (name, origins, owner_email) = (name.clone(), origins.clone(), owner.clone());
                 let site = v1::CreateSite { name, origins, owner_email, confinement, desk: *desk };
                 (&String::new(), "", Action::Create(site))
@@ -96,14 +93,6 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
         self.print(&SiteView::from(reply))
     }
 
-    /// A hub that knows no desks would make a public chat.
-    async fn check_kind(&self, is_desk: bool) -> Result<(), AdminError> {
-        if is_desk && self.admin.status().await?.level < DESKS_LEVEL {
-            return Err(AdminError::Usage("upgrade all hubs before you make a support desk".to_owned()));
-        }
-        Ok(())
-    }
-
     pub(super) async fn ask_site(
         &self,
         site: &str,
@@ -136,19 +125,6 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
         self.print(&view(all))
     }
 
-    async fn new_confinement(
-        &self,
-        confined: bool,
-        members_only: bool,
-    ) -> Result<Option<v1::Confinement>, AdminError> {
-        if !confined && !members_only {
-            return Ok(None);
-        }
-        // A hub of an earlier release refuses this question. It would make the site, and ignore the wish.
-        self.ask_site("", "", Action::ShowConfinement(NoArguments {})).await?;
-        Ok(Some(v1::Confinement { confined, members_only }))
-    }
-
     async fn site_policy(
         &mut self,
         (enabled, creators, sites_only): (Option<bool>, Option<String>, Option<bool>),
@@ -170,7 +146,7 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
         self.print(&SiteView::Policy(policy))
     }
 
-    /// Hubs of earlier releases do not say.
+    /// This only serves a warning, so a failure does not stop the command.
     async fn user_info(&self, who: &SiteUser) -> v1::UserInfo {
         let shown = self.ask_site(&who.site, "", Action::ShowUser(v1::SiteUser { user_id: who.user })).await;
         shown.ok().and_then(|reply| reply.user).unwrap_or_default()

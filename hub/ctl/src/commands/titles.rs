@@ -10,7 +10,7 @@ use crate::{table::clean, view::Titles};
 /// A hub looks up so many titles for one request.
 const TITLES_AT_ONCE: usize = 1000;
 
-/// The titles of the forums that `view` mentions. A command does not fail for want of them: earlier hubs have none.
+/// The titles of the forums that `view` mentions. A command does not fail for want of them.
 pub async fn titles_in(admin: &Admin, view: &impl serde::Serialize) -> Titles {
     let ids = BTreeSet::from_iter(forum_ids("", &serde_json::to_value(view).unwrap_or_default()));
     let mut found = Vec::new();

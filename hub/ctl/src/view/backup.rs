@@ -24,11 +24,10 @@ impl View for BackupReport {
         missing.extend(self.forums_with(Verification::Unverified).map(|forums| {
             format!("not verified: {forums}, for lack of fingerprints and of a second copy to compare with\n")
         }));
-        let sessions = if self.sessions.is_some() { "" } else { "the visitors' sessions, " };
         format!(
             "folder    {folder}\nforums    {}\nmessages  {messages}\naccounts  {accounts}\nimages    {images}\n\
              published {published}\nsize      {}\n{}{missing}\
-             Not in it: {sessions}the peers, and the hubs' settings and credentials.\n\
+             Not in it: the peers, and the hubs' settings and credentials.\n\
              `sha256sum --check SHA256SUMS` there says whether all is whole, and `hubctl restore` brings it back.\n\
              It has all messages, the key of private ones, e-mail addresses and password hashes: keep it to yourself.\n",
             forums.len(),

@@ -11,7 +11,7 @@ pub struct ConfinementView {
     /// The beginning of the first sentence.
     #[serde(skip)]
     pub subject: &'static str,
-    /// The notice of what volunteers can read. Hubs of earlier releases have none.
+    /// The notice of what volunteers can read. It is `None` if no hub has answered.
     #[serde(skip)]
     pub volunteers_read: Option<String>,
     /// What the hubs say.

@@ -208,8 +208,17 @@ mod tests {
     }
 
     fn view(answers: Vec<Result<v1::StatusReply, AdminError>>) -> DoctorView {
+        let problem = |text: &String| v1::Problem {
+            text: text.clone(),
+            reported_by: (1..=3).find(|hub| text.starts_with(&format!("h{hub} reports: "))).unwrap_or(0),
+            ..Default::default()
+        };
+        let diagnosis = |health: &v1::HealthReport| v1::Diagnosis {
+            problems: health.problems.iter().map(problem).collect(),
+            ..Default::default()
+        };
         let diagnosed = |status: v1::StatusReply| v1::DiagnoseReply {
-            diagnosis: status.health.as_ref().map(v1::Diagnosis::of_sentences),
+            diagnosis: status.health.as_ref().map(diagnosis),
             status: Some(status),
             ..Default::default()
         };

@@ -96,12 +96,10 @@ impl ScrubView {
                 clean(&late.join(", "))
             ));
         }
-        // Hubs up to release 0.2.0 name only the peers.
-        let stores = if self.0.stores.is_empty() { &self.0.with_leftovers } else { &self.0.stores };
-        if !stores.is_empty() {
+        if !self.0.stores.is_empty() {
             return Some(format!(
                 "what was deleted may remain where no scrub reaches: {}",
-                clean(&stores.join("; "))
+                clean(&self.0.stores.join("; "))
             ));
         }
         (self.0.deletions > 0).then(|| {

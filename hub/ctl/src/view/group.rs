@@ -31,10 +31,10 @@ view! {
         peers: u64,
         connected_peers: u64,
         sessions: u64,
-        /// What came with this feature level may be used; 0: the hub that answers does not tell.
+        /// What came with this feature level may be used.
         feature_level: u32 = reply.level,
         hubs: Vec<HubView> = reply.hubs.iter().map(|info| HubView::new(info.clone(), &reply)).collect(),
-        /// Nothing from a hub of a version that does not tell.
+        /// Every hub sends this.
         health: Option<HealthView> = reply.health.map(HealthView::from),
         /// The same.
         memory: Option<MemoryView> = reply.memory.map(MemoryView::from),
@@ -126,7 +126,6 @@ impl StatusView {
     fn bears(&self) -> String {
         let voters = self.hubs.iter().filter(|hub| hub.role != "observer").count();
         let at_best = voters.saturating_sub(1) / 2;
-        // A hub of an older version does not tell.
         let may_fail =
             self.health.as_ref().and_then(|health| health.may_fail).map_or(at_best, |hubs| hubs as usize);
         match may_fail {

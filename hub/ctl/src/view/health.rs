@@ -28,14 +28,14 @@ view! {
         awaits_restore: bool,
         cost_of_loss: String,
         pub(super) backup_age_ms: Option<u64>,
-        problem_details: Vec<v1::Problem> = v1::Diagnosis::of_sentences(&report).problems,
+        problem_details: Vec<v1::Problem> = Vec::new(),
         refused: Vec<v1::RefusedRequest> = Vec::new(),
         duties: Vec<v1::DutyStatus> = Vec::new(),
     }
 }
 
 impl HealthView {
-    /// Takes the hub's own diagnosis instead of what its sentences show.
+    /// Adds the problems as values, the refused requests and the duties.
     pub(super) fn with(self, diagnosis: v1::Diagnosis) -> Self {
         Self {
             problem_details: diagnosis.problems,
@@ -55,7 +55,7 @@ impl HealthView {
             1 => "there is a problem".to_owned(),
             _ => format!("there are {count} problems"),
         };
-        let can_all_wait = self.ready && !self.problem_details.iter().any(v1::Problem::is_urgent);
+        let can_all_wait = self.ready && self.not_urgent == count as u64;
         Some(if can_all_wait { AdminError::NotUrgent(why) } else { AdminError::Unwell(why) })
     }
 
@@ -122,7 +122,7 @@ mod tests {
         };
         assert_eq!([code(true, 0, 0), code(true, 2, 2), code(true, 2, 1)], [0, 8, 5]);
         assert_eq!([code(false, 2, 2), code(false, 0, 0)], [5, 5], "nothing is served");
-        assert_eq!(code(true, 1, 0), 5, "hubs of earlier versions do not say what can wait");
+        assert_eq!(code(true, 1, 0), 5);
     }
 
     #[test]

@@ -15,7 +15,7 @@ use super::{
 pub struct InviteView {
     /// Hubs, a slash, and the code.
     join_code: String,
-    /// The page for the volunteer, with the join code behind its `#`. Hubs of earlier releases have none.
+    /// The page for the volunteer, with the join code behind its `#`.
     #[serde(skip_serializing_if = "String::is_empty")]
     link: String,
     /// The same for a camera, if that was asked for.
@@ -75,12 +75,12 @@ impl InviteView {
         Self { is_archive_only, lacks_archive, ..self }
     }
 
-    /// Notes whether the invitation page offers a download. Hubs of earlier releases do not say.
+    /// Notes whether the invitation page offers a download. `None` means that no hub has answered.
     pub fn with_downloads(self, has_downloads: Option<bool>) -> Self {
         Self { has_downloads, ..self }
     }
 
-    /// Notes what volunteers can read. Hubs of earlier releases do not say.
+    /// Notes what volunteers can read. `None` means that no hub has answered.
     pub fn with_notice(self, volunteers_read: Option<String>) -> Self {
         Self { volunteers_read, ..self }
     }

@@ -36,7 +36,7 @@ impl OwnerInvitation {
 pub enum SiteView {
     /// A site as it is now.
     Site {
-        /// This has the settings of release 0.4.0.
+        /// This has only some of the settings.
         #[serde(flatten)]
         site: Box<v1::SiteInfo>,
         /// Only `site show` and `site set` ask for these.

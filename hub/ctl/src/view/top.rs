@@ -78,7 +78,7 @@ impl TopView {
         }
     }
 
-    /// Takes the hub's own diagnosis instead of what its sentences show.
+    /// Adds the problems as values, the refused requests and the duties.
     pub fn with(self, diagnosis: v1::Diagnosis) -> Self {
         Self { health: self.health.map(|health| health.with(diagnosis)), ..self }
     }

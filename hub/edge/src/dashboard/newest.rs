@@ -95,7 +95,5 @@ async fn diagnose(desk: &dyn Desk) -> v1::DiagnoseReply {
     if let Some(setup) = desk.setup() {
         return setup.diagnose().await;
     }
-    let status = desk.status().await;
-    let diagnosis = status.health.as_ref().map(v1::Diagnosis::of_sentences);
-    v1::DiagnoseReply { status: Some(status), diagnosis, ..Default::default() }
+    v1::DiagnoseReply { status: Some(desk.status().await), ..Default::default() }
 }

@@ -1,7 +1,6 @@
 //! Which peers hold which forum: where new ones go, and what is to be moved. Decides only; the log makes it so.
 
 mod choose;
-mod compat;
 pub(crate) mod dependents;
 pub(crate) mod drains;
 pub(crate) mod file_loss;
@@ -10,7 +9,6 @@ pub(crate) mod full;
 pub mod loss;
 
 pub use choose::{Placement, takes_forums};
-pub use compat::{add_traffic_limits, stuck_drains};
 pub use dependents::traffic_limits;
 pub use drains::{FileDrains, stuck_drain_problem};
 pub use full::is_out_of_room;

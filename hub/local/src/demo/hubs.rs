@@ -14,13 +14,12 @@ use axum::{
         request::Builder,
     },
 };
-use hyper_util::rt::TokioIo;
 use loop_admin::{Admin, AdminError};
 use loop_local::{LocalCluster, LocalConfig};
-use loop_net::secret::Secret;
+use loop_net::{secret::Secret, web_server::WebServer};
 use loop_proto::credentials::SESSION;
 use serde_json::Value;
-use tokio::{net::TcpStream, time::timeout};
+use tokio::time::timeout;
 
 use super::control::Processes;
 
@@ -134,13 +133,9 @@ impl Hubs {
 
 /// Sends one request on a connection of its own, and returns the JSON of a successful response.
 async fn exchange(hub: SocketAddr, request: Builder, body: Body) -> Result<Value, Failure> {
-    let stream = TcpStream::connect(hub).await?;
-    let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
-    // The connection ends when the sender is dropped.
-    tokio::spawn(connection);
-
-    let request = request.header(HOST, hub.to_string()).body(body)?;
-    let response = sender.send_request(request).await?;
+    let address = hub.to_string();
+    let mut server = WebServer::connect(&address).await?;
+    let response = server.ask(request.header(HOST, address).body(body)?).await?;
     let status = response.status();
     let bytes = to_bytes(Body::new(response.into_body()), ANSWER_BYTES_MAX).await?;
     if status.is_success() {

@@ -3,14 +3,13 @@
 use std::time::Duration;
 
 use loop_proto::v1::{self, command};
-use loop_raft_store::machine::{HubState, level};
 use tokio::time::Instant;
 use tonic::Status;
 
 use super::{
     changes::{forum_id, fresh, known, propose},
     context::AdminContext,
-    refusal::{Asked, refusal},
+    refusal::Asked,
     sites,
 };
 
@@ -97,20 +96,9 @@ pub(super) async fn remove_account(
 
 /// Deletes a user's account, with all that has its address. If that breaks off, it can be asked for again.
 pub(super) async fn remove(cx: &AdminContext, user: u32) -> Result<(), Status> {
-    check_level(&command::Body::RemoveAccount(v1::RemoveAccount::default()), cx.log.read(HubState::level))?;
     cx.chat.remove_account(user).await.map_err(|error| Status::new(error.code(), error.to_string()))?;
     tracing::info!(user, "an operator has deleted an account");
     Ok(())
-}
-
-/// Says no where the log would, before anybody is logged out for nothing.
-fn check_level(removal: &command::Body, current: u32) -> Result<(), Status> {
-    let needed = level::needed(removal);
-    if needed <= current {
-        return Ok(());
-    }
-    let (code, held, current) = (v1::RejectionCode::Level.into(), needed.into(), current.into());
-    Err(refusal(Asked::Account, &v1::Rejection { code, held, current }, None))
 }
 
 /// An address as accounts are known by it.
@@ -124,20 +112,4 @@ fn user(cx: &AdminContext, email: &str) -> Result<u32, Status> {
     let address = address(email)?;
     let user = cx.log.read(|state| state.accounts().get(&address).map(|account| account.user));
     user.ok_or_else(|| Status::not_found(format!("there is no account of {address}")))
-}
-
-#[cfg(test)]
-mod tests {
-    use tonic::Code;
-
-    use super::*;
-
-    #[test]
-    fn nobody_is_logged_out_of_an_account_that_not_all_hubs_can_delete_yet() {
-        let removal = command::Body::RemoveAccount(v1::RemoveAccount::default());
-        assert!(check_level(&removal, level::KNOWN).is_ok());
-        let no = check_level(&removal, level::ACCOUNT_NAMES).unwrap_err();
-        assert_eq!(no.code(), Code::FailedPrecondition);
-        assert!(no.message().contains("the group uses 11"), "{no}");
-    }
 }

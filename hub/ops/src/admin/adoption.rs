@@ -14,7 +14,7 @@ use tokio::time::Instant;
 use tonic::Status;
 
 use super::{
-    changes::{forum_id, fresh, require_moves},
+    changes::{forum_id, fresh, fresh_once_founded},
     checks::if_readable,
     context::AdminContext,
 };
@@ -31,7 +31,7 @@ pub(super) async fn find(
     request: v1::FindImagesRequest,
 ) -> Result<v1::FindImagesReply, Status> {
     let forum = forum_id(request.forum_id)?;
-    require_moves(cx).await?;
+    fresh_once_founded(cx).await?;
     let serving = cx.log.read(|state| state.forum(forum).map(|forum| Vec::from_iter(forum.serving())));
     let Some(serving) = serving else { return Ok(v1::FindImagesReply::default()) };
 
@@ -71,7 +71,7 @@ pub(super) async fn adopt(
     cx: &AdminContext,
     images: v1::AdoptImages,
 ) -> Result<v1::AdoptImagesReply, Status> {
-    require_moves(cx).await?;
+    fresh_once_founded(cx).await?;
     let mut names: Vec<_> = images.images.iter().filter_map(|image| image.upload.as_ref()?.name).collect();
     cx.log.propose(Command::AdoptImages(images), TRIED_FOR).await.map_err(|error| match &error {
         ProposeError::Rejected(no) if no.code() == RejectionCode::Full => Status::failed_precondition(

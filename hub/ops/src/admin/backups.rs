@@ -2,7 +2,7 @@
 
 use loop_proto::sites::Scope;
 use loop_proto::v1::{self, backup_step::Step};
-use loop_raft_store::machine::{Account, Claim, Forum, Hosting, HubState, level, sessions::PORTIONS};
+use loop_raft_store::machine::{Account, Claim, Forum, Hosting, HubState, sessions::PORTIONS};
 use tokio::task::yield_now;
 use tonic::Status;
 
@@ -91,11 +91,9 @@ fn account_details(account: &Account) -> Option<v1::AccountDetails> {
 }
 
 pub(super) async fn note(cx: &AdminContext) -> Result<v1::NoteBackupReply, Status> {
-    if cx.log.read(HubState::level) >= level::RESTORES {
-        let noted = cx.log.propose(Step::Verified(v1::NoteBackupRequest {}), TRIED_FOR).await;
-        noted.map_err(|error| Status::unavailable(error.to_string()))?;
-        // The next status of this hub must show it.
-        fresh(cx).await?;
-    }
+    let noted = cx.log.propose(Step::Verified(v1::NoteBackupRequest {}), TRIED_FOR).await;
+    noted.map_err(|error| Status::unavailable(error.to_string()))?;
+    // The next status of this hub must show it.
+    fresh(cx).await?;
     Ok(v1::NoteBackupReply {})
 }

@@ -384,16 +384,10 @@ fn request_id(cx: &AdminContext, given: &[u8]) -> Result<RequestId, Status> {
     }
 }
 
-/// Catches up with the log, and fails unless all hubs know the commands of `moves.proto`.
-pub(super) async fn require_moves(cx: &AdminContext) -> Result<(), Status> {
+/// Waits until a new group has its first settings, and then catches up with the log.
+pub(super) async fn fresh_once_founded(cx: &AdminContext) -> Result<(), Status> {
     wait_until_founded(cx).await;
-    fresh(cx).await?;
-    if cx.log.read(|state| state.level() < loop_raft_store::machine::level::MOVES) {
-        return Err(Status::failed_precondition(
-            "not all hubs can do this yet: upgrade them all, and run this again",
-        ));
-    }
-    Ok(())
+    fresh(cx).await
 }
 
 #[cfg(test)]

@@ -106,12 +106,9 @@ async fn repair(
     Ok(())
 }
 
-/// Only the peer can read its search index, so it checks that itself. Those up to release 0.2.0 cannot.
+/// Only the peer can read its search index, so it checks that itself.
 async fn check_index(cx: &AdminContext, forum: ForumId, peer: PeerId, copy: &mut v1::ReplicaCheck) {
     let at = cx.mesh.presence.find(peer);
-    if at.as_ref().is_some_and(|at| !at.can(v1::Capability::IndexCheck)) {
-        return;
-    }
     let messages = cx.log.read(|state| state.forum(forum).map_or(0, |forum| forum.occupancy.finished_ever));
     let within_ms = u32::try_from(INDEX_WITHIN_MS + messages).unwrap_or(u32::MAX);
     let kind = Some(v1::rows_request::Kind::IndexCheck(v1::IndexCheck { forum_id: forum.get(), within_ms }));

@@ -78,6 +78,7 @@ impl Guard {
         Self { login_links: other.login_links.clone(), ..self }
     }
 
+    /// Returns the links with which a browser logs in to the dashboard.
     pub fn login_links(&self) -> &LoginLinks {
         &self.login_links
     }

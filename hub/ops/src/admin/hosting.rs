@@ -9,7 +9,7 @@ use tokio::time::sleep;
 use tonic::Status;
 
 use super::{
-    changes::{fresh, require_moves},
+    changes::{fresh, fresh_once_founded},
     context::AdminContext,
     open_choice, sites,
 };
@@ -21,7 +21,7 @@ const CHECK_EVERY: Duration = Duration::from_secs(1);
 
 /// Restricts the server to the operator's own sites, or opens it to anybody.
 pub(super) async fn choose(cx: &AdminContext, is_open: bool) -> Result<(), Status> {
-    require_moves(cx).await?;
+    fresh_once_founded(cx).await?;
     let before = cx.log.read(|state| state.sites().policy().cloned()).unwrap_or_default();
     let creators = if is_open { "accounts" } else { "operator" };
     let policy =

@@ -7,7 +7,6 @@ use loop_proto::{
     v1::{self, hub_service_client::HubServiceClient},
 };
 use tokio::time::timeout;
-use tonic::Code;
 
 use super::context::AdminContext;
 
@@ -15,7 +14,7 @@ use super::context::AdminContext;
 enum Outcome {
     Checked(v1::RunDutyReply),
     Unanswered,
-    /// The hub is down, or of a release without this check. Its next start reads its files.
+    /// The hub is down. Its next start reads its files.
     Skipped,
 }
 
@@ -43,7 +42,6 @@ async fn ask(cx: &AdminContext, hub: u64) -> Outcome {
     let request = v1::RunDutyRequest { name: OWN_FILES.name.to_owned() };
     match HubServiceClient::new(channel).run_duty(request).await {
         Ok(reply) => Outcome::Checked(reply.into_inner()),
-        Err(status) if status.code() == Code::Unimplemented => Outcome::Skipped,
         Err(_) => Outcome::Unanswered,
     }
 }

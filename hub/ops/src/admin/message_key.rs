@@ -14,7 +14,7 @@ use loop_proto::{
     uploads::UploadName,
     v1::{self, command::Body, extension::Command},
 };
-use loop_raft_store::machine::{HubState, level, tombstones::UserTombstone};
+use loop_raft_store::machine::{HubState, tombstones::UserTombstone};
 use tokio::time::timeout;
 use tonic::Status;
 
@@ -47,7 +47,7 @@ pub(super) async fn exchange(
         keys.push(request.adopt);
         let is_new = |key: &MessageKey| own().is_some_and(|own| own.namesake(key).is_none());
         keys.retain(|key| MessageKey::from_bytes(key).is_some_and(|key| is_new(&key)));
-        if !keys.is_empty() && cx.log.read(HubState::level) >= level::ROTATION {
+        if !keys.is_empty() {
             propose(cx, Command::AddFormerKeys(v1::AddFormerKeys { keys })).await?;
         }
     }

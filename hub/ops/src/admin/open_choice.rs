@@ -1,7 +1,7 @@
 //! Records that an operator has chosen to serve anybody. A restricted server needs no record, because its policy shows the choice.
 
 use loop_proto::v1::{self, extension::Command};
-use loop_raft_store::machine::{Hosting, level};
+use loop_raft_store::machine::{Hosting, HubState};
 use tonic::Status;
 
 use super::{
@@ -22,8 +22,7 @@ pub(super) async fn record_before(cx: &AdminContext, policy: &v1::SitePolicy) ->
         return Ok(());
     }
     fresh(cx).await?;
-    let (hosting, level) = cx.log.read(|state| (state.hosting(), state.level()));
-    if hosting != Hosting::Anybody && level >= level::MOVES {
+    if cx.log.read(HubState::hosting) != Hosting::Anybody {
         record(cx).await?;
     }
     Ok(())

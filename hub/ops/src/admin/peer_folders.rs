@@ -56,7 +56,7 @@ pub(super) async fn check(
     Ok(v1::CheckPeersReply { peers })
 }
 
-/// The result has no `found` if the peer is too old to check its folder, and its archive is intact.
+/// The result has no `found` if the peer runs release 1.0.0, which cannot check its folder, and its archive is intact.
 async fn check_peer(cx: &AdminContext, peer: PeerId, at: PeerLocation) -> v1::PeerCheck {
     let mut found = v1::FolderReport::default();
     let bytes = at.status().map_or(0, |status| status.disk_bytes);

@@ -4,7 +4,7 @@ use loop_proto::v1::{self, extension::Command};
 use tonic::Status;
 
 use super::{
-    changes::{fresh, propose, require_moves},
+    changes::{fresh, fresh_once_founded, propose},
     context::AdminContext,
     refusal::Asked,
 };
@@ -16,7 +16,7 @@ pub(super) async fn switch(cx: &AdminContext, allow: Option<bool>) -> Result<v1:
         ));
     }
     if let Some(allow) = allow {
-        require_moves(cx).await?;
+        fresh_once_founded(cx).await?;
         propose(cx, cx.log.new_request(), Command::AllowPluginTexts(allow), Asked::Bounds, None).await?;
         tracing::info!(allow, "an operator has decided whether plugins may change texts");
     }

@@ -7,7 +7,7 @@ use loop_proto::{
     problems::Kind,
     v1::{self, extension::Command},
 };
-use loop_raft_store::machine::{HubState, level};
+use loop_raft_store::machine::HubState;
 use tonic::Status;
 
 use super::{
@@ -32,9 +32,9 @@ pub(super) async fn accept(cx: &AdminContext, kind: &str) -> Result<v1::AcceptPr
     Ok(v1::AcceptProblemReply {})
 }
 
-/// Has the status report that a forum has messages which cannot be decrypted. Hubs of earlier releases cannot remember that.
+/// Has the status report that a forum has messages which cannot be decrypted.
 pub(super) async fn note_unreadable(cx: &AdminContext, forum: ForumId) -> Result<(), Status> {
-    if cx.log.read(|state| is_listed(state, forum) || state.level() < level::REMINDERS) {
+    if cx.log.read(|state| is_listed(state, forum)) {
         return Ok(());
     }
     remind(cx, v1::Remind { unreadable_forum: forum.get(), ..Default::default() }).await
@@ -42,7 +42,7 @@ pub(super) async fn note_unreadable(cx: &AdminContext, forum: ForumId) -> Result
 
 /// Ends that report if an intact copy of the forum no longer has such a message.
 pub(super) async fn review_unreadable(cx: &AdminContext, forum: ForumId) -> Result<(), Status> {
-    if !cx.log.read(|state| is_listed(state, forum) && state.level() >= level::REMINDERS) {
+    if !cx.log.read(|state| is_listed(state, forum)) {
         return Ok(());
     }
     fresh(cx).await?;

@@ -4,11 +4,10 @@ use data_encoding::HEXLOWER;
 use loop_hub_consensus::{log::ProposeError, rotation};
 use loop_net::{secret::Secret, tls::MARK};
 use loop_proto::v1::{self, RejectionCode, extension::Command};
-use loop_raft_store::machine::{HubState, level};
 use tonic::Status;
 
 use super::{
-    changes::{fresh, not_made, propose, require_moves},
+    changes::{fresh, fresh_once_founded, not_made, propose},
     context::AdminContext,
     refusal::Asked,
 };
@@ -16,7 +15,7 @@ use crate::agreement::TRIED_FOR;
 
 /// Replaces the secrets in the state. The reply says whom that affects.
 pub(super) async fn rotate(cx: &AdminContext, request: v1::RotateRequest) -> Result<v1::RotateReply, Status> {
-    require_moves(cx).await?;
+    fresh_once_founded(cx).await?;
     let scope = request.scope.unwrap_or_default();
     let mut effects = cx.log.read(|state| state.rotation_effects(scope));
     let keepers = cx.log.read(|state| cx.mesh.presence.with_former_archive(state));
@@ -64,7 +63,7 @@ pub(super) async fn replace_hub_secrets(
         return Err(Status::invalid_argument("an admin token has 16 to 256 visible ASCII characters"));
     }
 
-    require_moves(cx).await?;
+    fresh_once_founded(cx).await?;
     let hubs = rotation::survey(&cx.mesh.group).await;
     if let Some(why) = v1::HubSecrets::obstacle_among(&hubs) {
         return Err(Status::failed_precondition(why));
@@ -112,8 +111,6 @@ pub(super) fn note_recovery_key_shown(cx: &AdminContext) {
 
 /// Nobody waits for this, because a backup must also work without a majority.
 fn count(cx: &AdminContext, more: v1::Disclosures) {
-    if cx.log.read(HubState::level) >= level::ROTATION {
-        let log = cx.log.clone();
-        tokio::spawn(async move { log.propose(Command::Disclose(more), TRIED_FOR).await });
-    }
+    let log = cx.log.clone();
+    tokio::spawn(async move { log.propose(Command::Disclose(more), TRIED_FOR).await });
 }

@@ -58,62 +58,19 @@ async fn scrub(cx: &AdminContext, asked: v1::ScrubRequest) -> Result<v1::ScrubPr
     Ok(progress)
 }
 
-/// Refuses a hubctl whose backup would lack something without saying so.
-fn check_client(cx: &AdminContext, request: &v1::ListSiteEntriesRequest) -> Result<(), Status> {
-    if !request.knows_confinement && cx.log.read(|state| state.sites().has_confined()) {
-        return Err(Status::failed_precondition(
-            "this server has confined forums, which a backup by this hubctl would leave open: use the hubctl of the hubs' version",
-        ));
-    }
-    let would_lose = |state: &HubState| {
-        let mut records = state.sites().all().filter_map(|site| state.sites().site(site));
-        records.any(|site| site.desk || !site.webhooks.is_empty())
-    };
-    if request.level < level::OUTBOX && cx.log.read(would_lose) {
-        return Err(Status::failed_precondition(
-            "this server has support desks or webhooks, which a backup by this hubctl would lack: use the hubctl of the hubs' version",
-        ));
-    }
-    let has_heirs = |state: &HubState| {
-        let mut forums = state.sites().desks().flat_map(|desk| state.sites().of_kind(desk, Kind::Forum));
-        forums.any(|entry| matches!(&entry.value, Value::Forum(forum) if forum.heir != 0))
-    };
-    if request.level < level::HEIRS && request.after.is_none() && cx.log.read(has_heirs) {
-        return Err(Status::failed_precondition(
-            "guests here have logged in, and a backup by this hubctl would take their conversations from them: use the hubctl of the hubs' version",
-        ));
-    }
+/// As many entries as fit into one piece of a backup. It needs no leader, because a backup may be made without a majority.
+pub(super) fn entries(
+    cx: &AdminContext,
+    request: v1::ListSiteEntriesRequest,
+) -> Result<v1::SiteEntries, Status> {
+    // The hubctl of release 1.0.0 does not know these entries.
     let has_inheritances = |state: &HubState| state.sites().usage(Scope::GROUP, Kind::Inheritance).0 > 0;
     if request.level < level::SAFE_DEFAULTS && cx.log.read(has_inheritances) {
         return Err(Status::failed_precondition(
             "guests here have logged in, and a backup by this hubctl would take their messages from them: use the hubctl of the hubs' version",
         ));
     }
-    let has_devices =
-        |state: &HubState| state.sites().all().any(|site| state.sites().subscriptions(site).next().is_some());
-    if request.level < level::PUSH && request.after.is_none() && cx.log.read(has_devices) {
-        return Err(Status::failed_precondition(
-            "teams here get push notifications, which a backup by this hubctl would end: use the hubctl of the hubs' version",
-        ));
-    }
-    let has_circle = |state: &HubState| {
-        [Kind::Device, Kind::Paper].iter().any(|kind| state.sites().usage(Scope::GROUP, *kind).0 > 0)
-    };
-    if request.level < level::CIRCLE && cx.log.read(has_circle) {
-        return Err(Status::failed_precondition(
-            "this server has a circle or bans of devices, which a backup by this hubctl would lack: use the hubctl of the hubs' version",
-        ));
-    }
-    Ok(())
-}
 
-/// As many entries as fit into one piece of a backup. It needs no leader, because a backup may be made without a majority.
-pub(super) fn entries(
-    cx: &AdminContext,
-    request: v1::ListSiteEntriesRequest,
-) -> Result<v1::SiteEntries, Status> {
-    check_client(cx, &request)?;
-    let is_current = request.level >= level::OUTBOX;
     let after = request.after.and_then(Entry::from_wire).map(|entry| entry.key);
     let mut bytes = 0;
     let has_room = |entry: &&Arc<Entry>| {
@@ -121,7 +78,6 @@ pub(super) fn entries(
         bytes += entry.bytes();
         before == 0 || bytes <= ROWS_BYTES_MAX as u64
     };
-    let is_faithful = request.level >= level::FAITHFUL_RESTORES;
     // The group's own keys follow from its secret, and are not in the table. They come first, because the next page begins behind the last entry.
     let keys = cx.chat.link_keys().into_iter().filter(|_| after.is_none()).filter_map(|key| {
         let (id, key) = (*key.first_chunk()?, v1::LinkKey { public_key: key.into(), retired_at_s: 0 });
@@ -132,12 +88,6 @@ pub(super) fn entries(
         keys.iter()
             .chain(state.sites().after(after))
             .filter(|entry| !matches!(backup_fates::of_entry(&entry.value), Fate::LeftOut(_)))
-            // An earlier hubctl could not name these as the end of a page.
-            .filter(|entry| is_faithful || !matches!(entry.key.kind, Kind::Invitation | Kind::AddressChange))
-            .filter(|entry| is_faithful || !matches!(entry.value, Value::FormerSite(_) | Value::LinkKey(_)))
-            .filter(|entry| entry.key.kind != Kind::Confinement || request.knows_confinement)
-            .filter(|entry| request.level >= level::PUSH || !matches!(entry.value, Value::Push(_)))
-            .filter(|entry| is_current || !matches!(entry.key.kind, Kind::Conversation | Kind::Contact))
             .take(SITE_BATCH_MAX)
             .take_while(has_room)
             .map(|entry| entry.to_wire())

@@ -33,9 +33,6 @@ use crate::{
     forum_copy::OpenCopy,
 };
 
-/// Operators' log filters know this file's lines by this name.
-const LOG_TARGET: &str = "loop_hub_ops::admin::archive::capture";
-
 impl From<Status> for Fault {
     fn from(status: Status) -> Self {
         Self::Source(status.message().to_owned())
@@ -83,7 +80,7 @@ impl Capture {
                     return Err(Fault::ForumAtRisk(why));
                 }
                 Err(Fault::Source(why)) if item.id() != ItemId::Rows(0) => {
-                    tracing::debug!(target: LOG_TARGET, why, "the archive lacks an item for now");
+                    tracing::debug!(why, "the archive lacks an item for now");
                 }
                 added => added?,
             }

@@ -12,6 +12,7 @@ use loop_atomjump::Rule;
 use loop_hub_consensus::duties::{self, Failure, Work};
 use loop_hub_fleet::breaches::{Case, note_breach};
 use loop_proto::{
+    backoff::Backoff,
     ids::PeerId,
     v1::{self, ArchiveCondition, archive_step::Step},
 };
@@ -37,11 +38,8 @@ use crate::{
     archive_progress::{ARCHIVE, Progress, TICK},
 };
 
-/// Operators' log filters know this file's lines by this name.
-const LOG_TARGET: &str = "loop_hub_ops::admin::archive::supervisor";
-
 /// The pause after a failure doubles up to this, because an attempt may send much in vain.
-const PAUSE_MAX: Duration = Duration::from_secs(900);
+const BACKOFF: Backoff = Backoff::new(TICK, Duration::from_secs(900));
 /// A copy that cannot be continued waits so long for one of its forums, because peers need some seconds after a restart.
 const FORUM_AWAITED_FOR: Duration = Duration::from_secs(30);
 
@@ -149,7 +147,7 @@ impl Supervisor {
         let mut jobs = BTreeMap::new();
         let copies = cx.health.archive.copies.lock().clone();
         for (peer, Progress { copy, is_damaged, .. }) in copies {
-            let Some(at) = cx.mesh.presence.find(peer).filter(|at| at.can(v1::Capability::Archive)) else {
+            let Some(at) = cx.mesh.presence.find(peer) else {
                 continue;
             };
             let has_former_key =
@@ -195,9 +193,9 @@ pub fn chosen(cx: &ArchiveContext) -> BTreeSet<PeerId> {
         Some(_) => Standing::Written,
     };
     let mut chosen = holders::choose(cx.log.read(|state| {
-        let capable =
-            connected.iter().filter(|(_, at)| state.has_archive() && at.can(v1::Capability::Archive));
-        let peers = capable
+        let peers = connected
+            .iter()
+            .filter(|_| state.has_archive())
             .filter_map(|(peer, _)| state.peer(*peer))
             .filter(|peer| peer.anchor_of.is_none() && peer.stays());
         let candidate = |peer: &Peer| Candidate {
@@ -293,8 +291,8 @@ async fn keep_writing(shared: Arc<Shared>, peer: PeerId) {
         let has_waited = blocked_at.is_some_and(|at| at.elapsed() >= FORUM_AWAITED_FOR);
         let writer = Writer::open(shared.clone(), link.clone(), known().at_ms > 0, has_waited);
         let Err(fault) = async { writer.await?.run().await }.await;
-        tracing::warn!(target: LOG_TARGET, %peer, %fault, "cannot write the archive");
-        pause = if known().verified_index > 0 { TICK } else { (pause * 2).clamp(TICK, PAUSE_MAX) };
+        tracing::warn!(%peer, %fault, "cannot write the archive");
+        pause = if known().verified_index > 0 { BACKOFF.first } else { BACKOFF.next(pause) };
 
         let condition = match fault {
             Fault::NoRoom => Some(ArchiveCondition::NoRoom),

@@ -8,6 +8,7 @@ use std::{
 use futures::future::BoxFuture;
 use loop_hub_consensus::duties::{self, Duty, RunsOn, Work};
 use loop_proto::{
+    backoff::Backoff,
     ids::{ForumId, PeerId},
     problems::Action,
     v1::{self, extension::Command},
@@ -27,8 +28,7 @@ use crate::{agreement::fresh, health::WALK_PAUSE_FACTOR};
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// Each attempt has peers send whole copies, so the wait doubles after each failure.
-const RETRY_MIN: Duration = Duration::from_secs(2);
-const RETRY_MAX: Duration = Duration::from_secs(3600);
+const BACKOFF: Backoff = Backoff::new(Duration::from_secs(2), Duration::from_secs(3600));
 /// A forum that has just been confined usually leaves the volunteers within this time, and then need not be encrypted.
 const MOVES_WITHIN: Duration = Duration::from_secs(60);
 /// Releasing forums takes a walk through the whole log, so those of this long are released together.
@@ -236,7 +236,7 @@ impl Pass {
     fn note_failure(&mut self, id: Option<ForumId>, sources: Vec<PeerId>, why: &Unfinished) {
         // A peer that has just returned may not have caught up yet, so it gets some quick attempts.
         let last = self.failures.get(&id).filter(|last| last.sources == sources);
-        let wait = last.map_or(RETRY_MIN, |last| RETRY_MAX.min(last.wait * 2));
+        let wait = last.map_or(BACKOFF.first, |last| BACKOFF.next(last.wait));
         self.failures.insert(id, Failure { why: why.to_string(), at: Instant::now(), wait, sources });
     }
 

@@ -13,7 +13,7 @@ use loop_proto::{
     v1,
 };
 use loop_raft_store::machine::{
-    HubState, Limit, PeerState, level,
+    HubState, Limit, PeerState,
     sites::{self, Sites},
 };
 use tokio::time::Instant;
@@ -49,8 +49,8 @@ impl Health {
     /// Tries each kind of write in the hub's own state.
     pub(super) fn try_writes(&self) -> Refusals {
         let sites = self.sample_sites();
-        let lacks_key = self.log.awaits_first_level();
-        self.log.read(|state| self.try_writes_in(state, &sites, lacks_key))
+        let is_starting = self.log.awaits_first_level();
+        self.log.read(|state| self.try_writes_in(state, &sites, is_starting))
     }
 
     /// Returns the requests that work now, and would fail in another state.
@@ -63,7 +63,7 @@ impl Health {
         after
     }
 
-    fn try_writes_in(&self, state: &HubState, sites: &[Scope], lacks_key: bool) -> Refusals {
+    fn try_writes_in(&self, state: &HubState, sites: &[Scope], is_starting: bool) -> Refusals {
         let mut found = Refusals::default();
         let Some(choosers) = self.choosers.get() else { return found };
         let post = ask_log(state.try_post());
@@ -72,19 +72,20 @@ impl Health {
         let is_desk = |site: &&Scope| state.sites().is_desk(**site);
         // The first message of a conversation is private, so it needs the cluster's key.
         let conversation = |desk: &Scope| {
-            if lacks_key {
+            if is_starting {
                 Err(Obstacle::AwaitsHubs)
             } else {
                 new_forum(Some(*desk)).and_then(|()| ask_log(state.try_conversation(*desk)))
             }
         };
+        let image = if is_starting { Err(Obstacle::AwaitsHubs) } else { self.try_image(choosers, state) };
         let other_sites = sites.iter().filter(|site| !is_desk(site)).copied().map(Some);
 
         for (request, outcomes) in [
             (Request::Post, [post].into_iter().chain(sites.iter().map(post_in)).collect()),
             (Request::NewForum, [None].into_iter().chain(other_sites).map(new_forum).collect()),
             (Request::Conversation, sites.iter().filter(is_desk).map(conversation).collect()),
-            (Request::Image, vec![self.try_image(choosers, state)]),
+            (Request::Image, vec![image]),
         ] {
             let extent = if outcomes.iter().all(Result::is_err) { Extent::All } else { Extent::Partial };
             for obstacle in outcomes.into_iter().filter_map(Result::err) {
@@ -115,9 +116,6 @@ impl Health {
     }
 
     fn try_image(&self, choosers: &Choosers, state: &HubState) -> Result<(), Obstacle> {
-        if state.level() < level::UPLOADS {
-            return Err(Obstacle::AwaitsHubs);
-        }
         let is_false_alarm =
             Bug::StatusCriesWolf.is_on() && state.peers().any(|peer| peer.state == PeerState::Paused);
         if !choosers.content.would_take_image(state, SMALL_IMAGE_BYTES) || is_false_alarm {

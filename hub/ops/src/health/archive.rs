@@ -141,8 +141,8 @@ fn newer_data_problem(peer: PeerId, data: NewerData) -> String {
              can then be taken back, with `hubctl archive reclaim`"
         ),
         NewerData::Unknown => format!(
-            "may have newer messages in its folder `forgotten`, which the hubs cannot read. If it has version 0.3.0, have it upgraded. \
-             Then `hubctl archive reclaim {peer}` takes them back"
+            "may have newer messages in its folder `forgotten`, which the hubs cannot read. \
+             `hubctl archive reclaim {peer}` takes them back"
         ),
     };
     format!(

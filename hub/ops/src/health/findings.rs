@@ -18,7 +18,7 @@ pub(super) struct Refusals {
 /// Everything that a hub says about its health at one moment.
 #[derive(Clone, Debug, Default)]
 pub struct Report {
-    /// This is the released form, whose problems are sentences.
+    /// This is what `/readyz` and the status show. Its problems are sentences.
     pub health: v1::HealthReport,
     /// This has the same problems as values.
     pub diagnosis: v1::Diagnosis,
@@ -54,7 +54,7 @@ impl Report {
         }
     }
 
-    /// Sorts the problems, and derives the released fields from them.
+    /// Sorts the problems, and derives the fields of the report from them.
     pub(super) fn finish(mut self) -> Self {
         let in_part: Vec<_> = self.diagnosis.problems.iter().flat_map(refused_in_part).collect();
         self.refuse(in_part);

@@ -9,7 +9,7 @@ use loop_hub_fleet::mesh::hub_problems::VALID_FOR;
 use loop_proto::{
     ids::PeerId,
     overload::Resource,
-    problems::{Kind, Urgency},
+    problems::Kind,
     v1::{self, hub_service_client::HubServiceClient},
 };
 use metrics::counter;
@@ -66,13 +66,12 @@ impl Health {
             let is_new = |problem: &v1::Problem| {
                 !problem.is_urgent() || !own.iter().any(|known| known.text == problem.text)
             };
-            // The hubctl of 0.4.0 recognises these sentences by their first words.
             let quoted = |problem: v1::Problem| v1::Problem {
                 text: format!("h{} reports: {}", other.hub_id, problem.text),
                 reported_by: other.hub_id,
                 ..problem
             };
-            all.extend(other.all_problems().into_iter().filter(is_new).map(quoted));
+            all.extend(other.problems.into_iter().filter(is_new).map(quoted));
             report.diagnosis.duties.extend(other.duties);
         }
 
@@ -101,7 +100,7 @@ impl Health {
         for channel in others.iter().filter_map(|hub| self.mesh.group.channel(hub.node_id)) {
             let own = own.clone();
             tokio::spawn(async move {
-                // The next report replaces one that is lost. Hubs before 0.4.0 do not know this call.
+                // The next report replaces one that is lost.
                 let _ = timeout(VALID_FOR, HubServiceClient::new(channel).share_problems(own)).await;
             });
         }
@@ -112,21 +111,16 @@ impl Health {
         let presence = &self.mesh.presence;
         let mut problems = self.own_problems();
         problems.extend(self.anchor_problem());
-        let sentences = |urgency| {
-            let alike = problems.iter().filter(|problem| problem.urgency() == urgency);
-            alike.map(|problem| problem.text.clone()).collect()
-        };
         let beside_hubs =
             presence.seen_beside_hubs().into_iter().filter(|peer| presence.here(*peer).is_some());
         v1::ShareProblemsRequest {
             hub_id,
-            urgent: sentences(Urgency::Urgent),
-            not_urgent: sentences(Urgency::NotUrgent),
             slows_writes: pressure >= Pressure::SlowWrites,
             problems,
             duties: self.log.duties().statuses(hub_id),
             machine: presence.machines.own().unwrap_or(0),
             peers_beside_hubs: beside_hubs.map(PeerId::get).collect(),
+            ..Default::default()
         }
     }
 
@@ -134,7 +128,6 @@ impl Health {
         let mut problems = self.overloads();
         problems.extend(self.memory_problem());
         problems.extend(self.services.get().into_iter().flat_map(|find| find()));
-        problems.extend((self.beside)().into_iter().map(|text| Kind::Other.problem(text)));
         problems.extend(self.log.duties().problems());
         problems
     }

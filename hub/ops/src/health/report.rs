@@ -109,7 +109,6 @@ impl Health {
             stuck.retain(|(peer, _)| state.peer(*peer).is_some_and(|peer| peer.state == PeerState::Draining))
         });
         for (peer, files) in &stuck {
-            // The hubctl of 0.4.0 recognises this sentence by its first words.
             let text = format!(
                 "the drain of {peer} is stuck: no other peer can take {}; add or start a peer, give one more disk space, \
                  or cancel the drain with `hubctl peer resume {peer}`",

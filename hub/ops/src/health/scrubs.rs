@@ -34,9 +34,7 @@ impl Health {
             let status = at.status().unwrap_or_default();
             let archive = archives.iter().find(|copy| copy.peer_id == peer.get() && !is_empty(copy));
             let has_old_archive = archive.is_some_and(|copy| copy.scrubbed_as_of_ms < as_of_ms);
-            if !at.can(v1::Capability::Scrub) || has_old_archive && !at.can(v1::Capability::Archive) {
-                progress.too_old.push(label);
-            } else if has_old_archive || status.scrubbed_as_of_ms.max(registered_ms) < as_of_ms {
+            if has_old_archive || status.scrubbed_as_of_ms.max(registered_ms) < as_of_ms {
                 progress.peers.push(label);
             } else if status.has_leftovers {
                 let unnamed = status.leftovers().next().is_none().then_some(v1::Leftover::Unspecified);

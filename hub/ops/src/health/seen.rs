@@ -30,7 +30,7 @@ const OVERDUE_NAMED: usize = 3;
 /// For how long a report is shown to all who ask: each new one goes through all peers.
 const SHARED_FOR: Duration = Duration::from_millis(250);
 
-/// Says what is not well in what the hub uses, each in a sentence. None of it keeps the hub from serving.
+/// Returns notes for the operator, each in a sentence. None of them keeps the hub from serving.
 pub type Beside = Box<dyn Fn() -> Vec<String> + Send + Sync>;
 
 /// What one hub has seen.
@@ -40,8 +40,6 @@ pub struct Health {
     pub(super) raft: HubRaftNode,
     pub(super) config: Arc<ConsensusConfig>,
     pub(super) fleet: Live<FleetConfig>,
-    /// What is not well beside all this.
-    pub(super) beside: Beside,
     /// This finds the problems of what the hub uses, as values.
     pub(super) services: OnceLock<Services>,
     pub(super) choosers: OnceLock<Choosers>,
@@ -113,7 +111,6 @@ impl Health {
         log: AgreedLog,
         mesh: Mesh,
         raft: HubRaftNode,
-        beside: Beside,
     ) -> Arc<Self> {
         let (below, last, records, gauged, files, damage, walked) = Default::default();
         Arc::new(Self {
@@ -122,7 +119,6 @@ impl Health {
             raft,
             config,
             fleet,
-            beside,
             services: OnceLock::new(),
             choosers: OnceLock::new(),
             own_notes: OnceLock::new(),

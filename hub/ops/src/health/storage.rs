@@ -164,7 +164,7 @@ impl Health {
         self.log.read(|state| {
             let disks = everyone.iter().filter_map(|(peer, at)| {
                 let (peer, status) = (state.peer(*peer)?.clone(), at.status()?);
-                // Peers up to release 0.2.0 report only what is free.
+                // A peer that reports no limit can fill what is free.
                 let of_disk = |free: u64| {
                     Space::new(status.disk_bytes, 0, status.disk_bytes.saturating_add(free), peer.is_anchor())
                 };

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 use loop_archive::{Rebuilt, Verified, files_of, verify};
-use loop_hub_options::all_options::AllOptions;
+use loop_hub_options::options::Options;
 use loop_net::{io::Io, private_file};
 use loop_peer::identity::{Identity, PeerSecret};
 use loop_proto::{
@@ -98,7 +98,7 @@ impl Install<'_> {
     }
 
     fn write_settings(&self, report: &mut Report) -> Result<()> {
-        let mut options = AllOptions::from_toml(&self.settings.shared_options)
+        let mut options = Options::from_toml(&self.settings.shared_options)
             .context("the archive has options that this version does not know: install the version that the lost server ran")?;
         options.standalone = Some(true);
         options.await_restore = None;

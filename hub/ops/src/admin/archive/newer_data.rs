@@ -11,6 +11,7 @@ use futures::future::BoxFuture;
 use loop_archive::{Cipher, Error};
 use loop_peer::saved_forums::{Entry, PART_BYTES, Part, SUMMARY_MESSAGES};
 use loop_proto::{
+    backoff::Backoff,
     ids::PeerId,
     v1::{self, archive_call::Kind},
 };
@@ -26,8 +27,8 @@ use crate::{
 };
 
 const TICK: Duration = Duration::from_secs(1);
-/// A folder mostly changes just after its peer has connected, so the pause between two looks doubles up to this.
-const PAUSE_MAX: Duration = Duration::from_secs(300);
+/// A folder mostly changes just after its peer has connected, so the pause between two looks grows.
+const BACKOFF: Backoff = Backoff::new(TICK, Duration::from_secs(300));
 
 /// Runs on every hub, for as long as it does.
 pub fn watch_newer_data(cx: AdminContext) -> BoxFuture<'static, ()> {
@@ -57,7 +58,7 @@ pub fn watch_newer_data(cx: AdminContext) -> BoxFuture<'static, ()> {
 
 async fn watch(cx: AdminContext, peer: PeerId) {
     let mut folder = Folder { link: Link::new(&cx.archive(), peer), cx, compared: None };
-    let mut pause = TICK;
+    let mut pause = BACKOFF.first;
     loop {
         if let Err(error) = folder.compare().await {
             tracing::debug!(%peer, %error, "cannot read the folder `forgotten`");
@@ -65,7 +66,7 @@ async fn watch(cx: AdminContext, peer: PeerId) {
             folder.compared = None;
         }
         sleep(pause).await;
-        pause = PAUSE_MAX.min(pause * 2);
+        pause = BACKOFF.next(pause);
     }
 }
 
@@ -88,7 +89,7 @@ impl Folder {
 
         let text = String::from_utf8_lossy(&list).into_owned();
         let entries: Vec<Entry> = text.lines().filter_map(Entry::parse).collect();
-        // A peer of version 0.3.0 sends no list, and one with thousands of forums does not fit into one answer.
+        // The list of a peer with thousands of forums does not fit into one answer.
         let is_recovered = self.cx.log.read(|state| state.archive_epoch() > 0);
         let mut rest = (is_recovered && !entries.contains(&Entry::End)).then_some(NewerData::Unknown);
         // The archives come first, because the wait for a forum's messages may never end.

@@ -9,13 +9,13 @@ use loop_raft_store::machine::{Forum, HubState};
 use tonic::Status;
 
 use super::{
-    super::changes::{fresh, require_moves},
+    super::changes::{fresh, fresh_once_founded},
     piece::Import,
 };
 
 impl Import<'_> {
     pub async fn details(&self, mut details: v1::Details) -> Result<(), Status> {
-        require_moves(self.cx).await?;
+        fresh_once_founded(self.cx).await?;
         let erased = self.erased();
         let ranges = self.ranges(&erased);
         let user_here =

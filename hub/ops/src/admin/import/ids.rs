@@ -1,13 +1,7 @@
 //! The beginning and the end of an import: where its ids go, and whether the group has had the same backup before.
 
-use loop_proto::{
-    sites::Scope,
-    v1::{self, backup_step::Step, command::Body},
-};
-use loop_raft_store::machine::{
-    HubState, level,
-    sites::{Entry, Value},
-};
+use loop_proto::v1::{self, backup_step::Step, command::Body};
+use loop_raft_store::machine::HubState;
 use tonic::{Code, Status};
 
 use super::{
@@ -26,7 +20,7 @@ const NOT_NEW: &str = "this group is in use, so the old ids cannot be kept. If `
                        migrated already. Otherwise start new hubs with empty data folders, and let no visitor write and no new \
                        peer join before `loop-migrate` asks for a peer";
 const DELETIONS_UNKNOWN: &str = "a later backup was restored here, and the hubs do not know what was deleted between the two. \
-                                 Nothing was restored. With hubs and hubctl of version 0.3.0 or later, restore the later one once more, \
+                                 Nothing was restored. Restore the later one once more, \
                                  and then this one. If that is refused too, restore this one into a new server";
 const IN_USE: &str = "this server was in use before, so it goes on sending mail and calling webhooks: write no test messages here";
 
@@ -34,14 +28,14 @@ impl Import<'_> {
     /// Finds a place for the file's ids. Those of a backup that have a place here already keep it.
     pub async fn head(&mut self, head: v1::ImportHead) -> Result<LeftOut, Status> {
         fresh(self.cx).await?;
-        let (level, next) = self.cx.log.read(|state| (state.level(), state.ids()));
-        (self.state.had, self.state.first_new_forum_id) = (Some(head), next.forum);
-        self.state.has_end &= level >= level::RESTORES;
-        if self.state.backup_of.is_none() || level < level::ERASURE {
+        self.state.had = Some(head);
+        self.state.first_new_forum_id = self.cx.log.read(HubState::ids).forum;
+        if self.state.backup_of.is_none() {
             return self.set_ids_apart(head, None).await.map(|()| None);
         }
         let order = self.order(head);
-        self.state.is_faithful = self.state.has_end && level >= level::FAITHFUL_RESTORES;
+        // Hubs and hubctl of release 1.0.0 read this.
+        self.state.is_faithful = true;
         self.state.is_repeated = order.is_repeated();
         (self.state.is_older, self.state.is_later) = (order == Order::Earlier, order == Order::Later);
         if order == Order::Earlier && !knows_deletions(head, &self.erased().notes) {
@@ -50,7 +44,7 @@ impl Import<'_> {
         // A server with people of its own may be in service, and a comparison must not silence it.
         let is_unused =
             self.cx.log.read(|state| state.accounts().is_empty() && state.sites().all().len() == 0);
-        if self.state.is_drill && self.state.is_faithful && order == Order::First && is_unused {
+        if self.state.is_drill && order == Order::First && is_unused {
             self.propose(Step::Drill(true), None).await?;
         }
         loop {
@@ -143,17 +137,12 @@ impl Import<'_> {
     }
 
     async fn note(&self, apart: v1::SetIdsApart, restoration: v1::Restoration) -> Result<(), Status> {
-        if self.state.has_end {
-            let begin = v1::BeginRestore {
-                ids: Some(apart),
-                restoration: Some(v1::Restoration { is_unfinished: true, ..restoration }),
-                holds_visitors: self.cx.health.awaits_restore(),
-            };
-            return self.propose(Step::Begin(begin), None).await;
-        }
-        self.propose(Body::SetIdsApart(apart), None).await?;
-        self.change(Scope::GROUP, &[Entry::of(Scope::GROUP, Value::Restoration(Box::new(restoration)))], &[])
-            .await
+        let begin = v1::BeginRestore {
+            ids: Some(apart),
+            restoration: Some(v1::Restoration { is_unfinished: true, ..restoration }),
+            holds_visitors: self.cx.health.awaits_restore(),
+        };
+        self.propose(Step::Begin(begin), None).await
     }
 
     /// Lets visitors in. From here on, the same backup brings back no session.
@@ -162,8 +151,8 @@ impl Import<'_> {
         let head = self.state.had.ok_or_else(damaged)?;
         let mut finished = self.erased().notes;
         finished.retain(|of| !of.is_unfinished || is_within(of, head));
-        for of in finished.iter_mut().filter(|_| self.state.is_faithful && !self.state.is_older) {
-            // An earlier hubctl gives no date.
+        for of in finished.iter_mut().filter(|_| !self.state.is_older) {
+            // A backup without tombstones gives no date.
             of.made_at_ms = self.state.made_at_ms.max(if self.state.is_later { 0 } else { of.made_at_ms });
         }
         self.end_revivals().await?;
@@ -177,7 +166,7 @@ impl Import<'_> {
     /// The same backup without `--drill` puts a drill into service.
     async fn end_drill(&mut self) -> Result<(), Status> {
         if !self.cx.log.read(|state| state.sites().backups().is_drill) {
-            self.notes.extend((self.state.is_drill && self.state.is_faithful).then(|| IN_USE.to_owned()));
+            self.notes.extend(self.state.is_drill.then(|| IN_USE.to_owned()));
             return Ok(());
         }
         if self.state.is_drill || !self.state.is_repeated || self.state.is_older {

@@ -5,7 +5,7 @@ use loop_proto::{
     session::key_of,
     v1::{self, backup_step::Step, command::Body},
 };
-use loop_raft_store::machine::{Account, level};
+use loop_raft_store::machine::Account;
 use tonic::{Code, Status};
 
 use super::{
@@ -205,7 +205,7 @@ impl Import<'_> {
         fresh(self.cx).await?;
         let unnamed = self.cx.log.read(|state| {
             let account = state.accounts().get(email).filter(|account| account.name.is_empty())?;
-            (state.level() >= level::ACCOUNT_NAMES).then(|| account.password.clone())
+            Some(account.password.clone())
         });
         let log_in = unnamed.and_then(|password| naming(email, password, name));
         let Some(log_in) = log_in else { return Ok(()) };

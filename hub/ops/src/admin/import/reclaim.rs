@@ -17,7 +17,7 @@ use loop_proto::{
     v1::{self, backup_step::Step, fact::Kind as Row},
 };
 use loop_raft_store::machine::{
-    Forum, HubState, ID_JUMP_MIN, level,
+    Forum, HubState, ID_JUMP_MIN,
     tombstones::{UserTombstone, of_forum},
 };
 use tokio::task::spawn_blocking;
@@ -54,9 +54,6 @@ pub(super) async fn take(
 ) -> Result<v1::ImportReply, Status> {
     fresh(cx).await?;
     let (state, _) = cx.log.state().copy();
-    if state.level() < level::FAITHFUL_RESTORES {
-        return Err(Status::failed_precondition("upgrade all hubs first"));
-    }
     let messages = std::mem::take(&mut request.messages);
     let saved = Saved::new(&state, request).ok_or_else(|| Status::invalid_argument("no forum is named"))?;
 

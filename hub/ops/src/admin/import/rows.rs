@@ -2,28 +2,23 @@
 
 use std::collections::BTreeSet;
 
-use loop_atomjump::unreadable::ciphertext_in;
-use loop_atomjump::{ROW_BYTES_MAX, import::Renumbering};
+use loop_atomjump::{import::Renumbering, unreadable::ciphertext_in};
 use loop_hub_fleet::integrity::Checker;
 use loop_proto::{
     ids::{ForumId, ForumKey, PeerId},
     uploads::UploadName,
     v1::{self, backup_step::Step, command::Body, fact::Kind as Row},
 };
-use loop_raft_store::machine::{HubState, KnownMessages, command::SITE_BATCH_MAX, level};
-use prost::Message;
+use loop_raft_store::machine::{KnownMessages, command::SITE_BATCH_MAX};
 use tonic::{Code, Status};
 
 use super::{
     super::reminders::note_unreadable,
     super::{changes::fresh, checks::if_readable},
     erased::Erased,
-    piece::{Import, LeftOut, both, owner_of},
+    piece::{Import, LeftOut, both},
 };
 use crate::batch::rows_that_fit;
-
-/// The longest row that hubs show below [`level::COMPLETE_TEXT`].
-const EARLY_ROW_BYTES_MAX: usize = 16 << 10;
 
 const NO_PEER: &str = "no peer that holds it answers, so nobody can tell whether it has them. Start one; or, if they are lost, close \
                        the forum and restore again";
@@ -35,7 +30,6 @@ struct Target {
     id: ForumId,
     serving: Vec<PeerId>,
     known: Option<KnownMessages>,
-    has_owner: bool,
 }
 
 impl Target {
@@ -45,22 +39,6 @@ impl Target {
     }
 }
 
-/// Refuses rows that are too large for the oldest hubs that a cluster at this feature level may have.
-fn check_sizes(rows: &[v1::Fact], level: u32) -> Result<(), Status> {
-    let bytes_max = match level {
-        ..level::COMPLETE_TEXT => EARLY_ROW_BYTES_MAX,
-        level::COMPLETE_TEXT..level::ENCRYPTION => ROW_BYTES_MAX,
-        _ => return Ok(()),
-    };
-    if rows.iter().any(|row| row.encoded_len() > bytes_max) {
-        return Err(Status::failed_precondition(format!(
-            "hubs of an earlier version cannot show messages of more than {} KiB: upgrade all hubs, and run this again",
-            bytes_max >> 10
-        )));
-    }
-    Ok(())
-}
-
 impl Import<'_> {
     pub async fn rows(&mut self, mut part: v1::ImportRows) -> Result<LeftOut, Status> {
         let forum = match (part.forum_key.is_empty(), ForumId::new(self.state.forum_id)) {
@@ -68,7 +46,6 @@ impl Import<'_> {
             (false, Some(forum)) => Some(forum),
             (false, None) => return Ok(None),
         };
-        check_sizes(&part.rows, self.cx.log.read(HubState::level))?;
         if self.state.backup_of.is_some() {
             // Another hub may have taken the pieces before, and noted the places of their ids.
             fresh(self.cx).await?;
@@ -127,7 +104,7 @@ impl Import<'_> {
             let count = rows_that_fit(&rest, bytes_max);
             let rows = rest.drain(..count).collect();
             let store = v1::StoreRows { forum_id, rows, newest_record: 0 };
-            if self.state.merge.is_some() && self.state.has_end {
+            if self.state.merge.is_some() {
                 self.propose(Step::Rows(store), forum).await?;
             } else {
                 self.propose(Body::StoreRows(store), forum).await?;
@@ -152,7 +129,7 @@ impl Import<'_> {
         let found = self.cx.log.read(|state| {
             let here = state.forum(forum)?;
             let (serving, known) = (here.serving().collect(), state.known_messages(forum));
-            let target = Target { id: forum, serving, known, has_owner: owner_of(state, here).is_some() };
+            let target = Target { id: forum, serving, known };
             Some((target, state.scrub().map_or(0, |scrub| scrub.first_message_id)))
         });
         let (target, first_with_tombstones) =
@@ -169,14 +146,12 @@ impl Import<'_> {
         }
         let may_be_deleted =
             |row: &v1::MessageStored| target.is_sure_of(row) || u64::from(row.id) < first_with_tombstones;
-        let obstacle = match merge.obstacle.as_str() {
-            "" if merge.is_original && missing.iter().any(may_be_deleted) => {
-                "they were deleted while the hubs kept no tombstones, or the hubs have lost them"
-            }
-            "" if target.has_owner && !self.state.has_end => {
-                "hubs of an earlier version would take the forum from its owner: upgrade all hubs and hubctl"
-            }
-            obstacle => obstacle,
+        let is_doubtful =
+            merge.obstacle.is_empty() && merge.is_original && missing.iter().any(may_be_deleted);
+        let obstacle = if is_doubtful {
+            "they were deleted while the hubs kept no tombstones, or the hubs have lost them"
+        } else {
+            merge.obstacle.as_str()
         };
         // Whoever was here before may have unsubscribed since, here or before a later backup.
         let is_due = |row: &v1::SubscriptionStored| {

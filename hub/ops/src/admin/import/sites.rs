@@ -9,7 +9,7 @@ use loop_proto::{
     v1::{self, command::Body, site_entry::Value},
 };
 use loop_raft_store::machine::{
-    Forum, Hosting, HubState, level,
+    Forum, Hosting, HubState,
     sites::{Entry, Kind},
 };
 use tonic::Status;
@@ -49,11 +49,6 @@ impl Import<'_> {
                 outdated.push(scope.site_id());
             }
             let store = log.read(|state| self.merge_scope(state, entries));
-            if log.read(HubState::level) < level::FAITHFUL_RESTORES {
-                // There, no conversation is replaced by a longer one.
-                let merged = store.iter().filter(|entry| entry.key.kind == Kind::Conversation);
-                self.change(scope, &[], &Vec::from_iter(merged.cloned())).await?;
-            }
             self.change(scope, &store, &[]).await?;
         }
         self.totals().accounts_left_out += outdated.len() as u64;
@@ -148,7 +143,6 @@ impl Import<'_> {
         };
         match &entry.value {
             _ if is_refused(scope.0) => false,
-            Value::FormerSite(_) | Value::LinkKey(_) if state.level() < level::FAITHFUL_RESTORES => false,
             // A rotation has ended such entries, because they may be a thief's.
             Value::LinkKey(_) | Value::Invitation(_) | Value::Push(_) if state.secrets().rotations > 0 => {
                 false

@@ -40,10 +40,8 @@ impl Import<'_> {
                 self.propose(Body::RemoveMessages(removal), Some(forum)).await?;
             }
         }
-        if self.state.is_faithful {
-            for page in self.cx.log.read(|state| homeless(state, &erased, &messages)).chunks(SITE_BATCH_MAX) {
-                self.propose(Step::Tombstones(v1::TombstonePage { tombstones: page.to_vec() }), None).await?;
-            }
+        for page in self.cx.log.read(|state| homeless(state, &erased, &messages)).chunks(SITE_BATCH_MAX) {
+            self.propose(Step::Tombstones(v1::TombstonePage { tombstones: page.to_vec() }), None).await?;
         }
         self.erase(&erased, &users).await
     }
