@@ -37,12 +37,8 @@ impl Door {
     }
 
     /// Answers one request of somebody who wants to meet readers of a forum, and comes from this address, if that can be counted.
-    pub async fn answer(&self, request: Request<Incoming>, reader: Reader, from: Option<IpAddr>) -> Answer {
-        self.answer_unless_banned(request, reader, from, Arc::new(|| false)).await
-    }
-
-    /// The same for somebody who may be banned, now or while they are connected.
-    pub async fn answer_unless_banned(
+    /// They may be banned, now or while they are connected.
+    pub async fn answer(
         &self,
         request: Request<Incoming>,
         reader: Reader,

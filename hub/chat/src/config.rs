@@ -5,7 +5,7 @@ use std::fmt;
 use lettre::message::Mailbox;
 use loop_net::secret::Secret;
 use loop_proto::ids::ForumId;
-use loop_raft_store::machine::{HubState, level};
+use loop_raft_store::machine::HubState;
 
 /// Bytes that windows may take while requests use them, however small the cache is. One forum may need as much.
 pub const WINDOW_BYTES_MIN: usize = 16 << 20;
@@ -61,10 +61,9 @@ impl AssistedForums {
         }
     }
 
-    /// Whether a forum's owner decides it. Not before all hubs know of that: an older leader would let it into the log, where newer hubs
-    /// refuse the command and older ones apply the rest of it.
-    pub fn are_chosen(self, state: &HubState) -> bool {
-        self == Self::Chosen && state.level() >= level::ASSISTED_FORUMS
+    /// Returns whether a forum's owner decides it.
+    pub fn are_chosen(self) -> bool {
+        self == Self::Chosen
     }
 }
 

@@ -5,10 +5,8 @@
 //! is made with a key derived from the group secret. So every hub can verify it, also while the secret is
 //! being changed. The code for a new password also depends on the old one's hash, so that link works once.
 //!
-//! The code is a signature, so that a backup can have a key that recognises links and makes none. Hubs of earlier
-//! releases know only an HMAC.
-
-use std::sync::atomic::{AtomicBool, Ordering};
+//! The code is a signature, so that a backup can have a key that recognises links and makes none. The links in mails
+//! of releases up to 0.2.0 have an HMAC instead. Hubs recognise that too, because a link to unsubscribe never expires.
 
 use data_encoding::HEXLOWER_PERMISSIVE;
 use loop_net::secret::Secret;
@@ -18,7 +16,7 @@ use loop_proto::{
     v1::LinkKey,
 };
 use loop_raft_store::machine::{
-    HubState, level,
+    HubState,
     sites::{Kind, Value},
 };
 use ring::{
@@ -73,8 +71,6 @@ pub struct Links {
     public_url: String,
     /// Those of the secret, and then of the one before.
     keys: Vec<(hmac::Key, Ed25519KeyPair)>,
-    /// Whether all hubs know signatures.
-    signs: AtomicBool,
 }
 
 impl Links {
@@ -87,12 +83,7 @@ impl Links {
             let pair = Ed25519KeyPair::from_seed_unchecked(hmac::sign(&key, b"seed").as_ref());
             (key, pair.expect("any 32 bytes are a seed"))
         });
-        Self { public_url, keys: keys.collect(), signs: AtomicBool::new(false) }
-    }
-
-    /// Follows the group's feature level.
-    pub(crate) fn set_level(&self, level: u32) {
-        self.signs.store(level >= level::FAITHFUL_RESTORES, Ordering::Relaxed);
+        Self { public_url, keys: keys.collect() }
     }
 
     pub(crate) fn public_keys(&self) -> impl Iterator<Item = &[u8]> {
@@ -117,12 +108,9 @@ impl Links {
     /// What stands behind that address's `=`. For links about a site, `password` is the address to which they are sent.
     pub(crate) fn token(&self, allows: Allows, account: EmailKey, password: &str, now: HubTime) -> String {
         let said = said(allows, account, until_minutes(allows, now));
-        let (signed, (key, pair)) = (signed(allows, &said, password), &self.keys[0]);
-        let code = match self.signs.load(Ordering::Relaxed) {
-            true => pair.sign(&signed).as_ref().to_vec(),
-            false => hmac::sign(key, &signed).as_ref().to_vec(),
-        };
-        HEXLOWER_PERMISSIVE.encode(&[said, code].concat())
+        let (_, pair) = &self.keys[0];
+        let code = pair.sign(&signed(allows, &said, password));
+        HEXLOWER_PERMISSIVE.encode(&[&said, code.as_ref()].concat())
     }
 
     /// Whether hubs have made this link, and it still holds `now` that the account has this `password` (its hash).
@@ -256,7 +244,6 @@ mod tests {
     #[test]
     fn a_restored_key_recognises_only_links_from_before_the_restore() {
         let (old, new) = (links("old", None), links("new", None));
-        old.set_level(level::FAITHFUL_RESTORES);
         let public_key = old.public_keys().next().unwrap().to_vec().into();
         let key = LinkKey { public_key, retired_at_s: after(5).seconds() };
         let link = |at| shown(&old.make(Allows::NewPassword, EmailKey::of("ann@x.org"), "hash", at));
@@ -270,6 +257,15 @@ mod tests {
                 "{made} {password} {now}"
             );
         }
+    }
+
+    #[test]
+    fn a_link_with_an_hmac_is_recognised() {
+        let links = links("group secret", None);
+        let said = said(Allows::Unsubscribe(ForumId::new(7).unwrap()), EmailKey::of("ann@x.org"), u32::MAX);
+        let code = hmac::sign(&links.keys[0].0, &said);
+        let token = HEXLOWER_PERMISSIVE.encode(&[&said, code.as_ref()].concat());
+        assert!(links.is_ours(&shown(&token), "hash", NOW));
     }
 
     #[test]

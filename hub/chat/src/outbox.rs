@@ -20,7 +20,7 @@ use loop_raft_store::machine::{
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use tokio::time::Instant;
 
-pub(crate) use self::outcome::{Cause, MailStep, Outcome, backoff};
+pub(crate) use self::outcome::{Cause, MailStep, Outcome, jittered};
 use crate::{
     access::Grant,
     describe::{Describer, Known, author_of_held},

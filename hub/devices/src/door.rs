@@ -47,6 +47,10 @@ const NOTICES_AT_ONCE: usize = 50;
 const INVITED: &str = "You are invited to a circle of colleagues who share papers.\n\n\
     Start loop-device, open the page that it prints, and paste the whole link there. The link works for one device.\n";
 
+/// An outdated device shows this to its owner.
+const OUTDATED: &str = "this loop-device is too old for this hub: install the current one from the hub's operator, \
+    and start it with the same folder. Your papers and conversations stay";
+
 /// What the hubs have agreed on about devices.
 pub trait Registry: Send + Sync {
     /// As this hub knows it now; the same `Arc` while nothing has changed.
@@ -59,16 +63,14 @@ pub trait Registry: Send + Sync {
     fn admit<'a>(&'a self, device: DeviceId, code: &'a str) -> BoxFuture<'a, Result<(), &'static str>>;
 
     /// Stores those of the hubs' own bans again that a restore has lost. The error is for people.
-    fn recall_bans(&self, _bans: Vec<ProvenBan>) -> BoxFuture<'_, Result<(), &'static str>> {
-        Box::pin(async { Ok(()) })
-    }
+    fn recall_bans(&self, bans: Vec<ProvenBan>) -> BoxFuture<'_, Result<(), &'static str>>;
 }
 
 /// What a device has asked for in its address.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Entrance {
-    /// The open directory, without notices, which earlier releases cannot read.
-    Plain,
+    /// It has named neither of the others, so it is from before release 0.3.0.
+    Outdated,
     Open,
     Circle,
 }
@@ -195,7 +197,7 @@ impl Door {
         let entrance = match query {
             CIRCLE_QUERY => Entrance::Circle,
             OPEN_QUERY => Entrance::Open,
-            _ => Entrance::Plain,
+            _ => Entrance::Outdated,
         };
         if INVITATION_PATH.split_once('?').is_some_and(|(_, invitation)| invitation == query) {
             return plain_text(StatusCode::OK, INVITED);
@@ -299,9 +301,11 @@ impl Door {
         entrance: Entrance,
     ) -> Result<(DeviceId, Card), &'static str> {
         const UNREADABLE: &str = "the first message must register a device";
+        if entrance == Entrance::Outdated {
+            return Err(OUTDATED);
+        }
         let (id, proof, card, as_member) = if entrance == Entrance::Circle {
-            let Join { id, proof, card, code, bans, .. } =
-                serde_json::from_str(first).map_err(|_| UNREADABLE)?;
+            let Join { id, proof, card, code, bans } = serde_json::from_str(first).map_err(|_| UNREADABLE)?;
             (id, proof, card, Some((code, bans)))
         } else {
             let Ok(ToHub::Register { id, proof, card }) = serde_json::from_str(first) else {
@@ -415,7 +419,7 @@ impl Told {
         let newest = self.newest.borrow_and_update().clone();
         let notices = newest.notices_since(&self.roster, self.entrance == Entrance::Circle);
         self.roster = newest.roster;
-        self.notify(socket, &notices).await
+        notify(socket, &notices).await
     }
 
     async fn of_absent<S: Stream>(
@@ -428,17 +432,15 @@ impl Told {
         let papers = papers.map(|paper| Change::Holds { device, paper: paper.clone() });
         let owner = Change::Online { device, card: had.card.clone(), origin: None };
         let notices: Vec<Notice> = std::iter::once(owner).chain(papers).map(Notice::Absent).collect();
-        self.notify(socket, &notices).await
+        notify(socket, &notices).await
     }
+}
 
-    async fn notify<S: Stream>(&self, socket: &mut WebSocketStream<S>, notices: &[Notice]) -> Option<()> {
-        if self.entrance != Entrance::Plain {
-            for some in notices.chunks(NOTICES_AT_ONCE) {
-                send(socket, Message::text(serde_json::to_string(some).ok()?)).await?;
-            }
-        }
-        Some(())
+async fn notify<S: Stream>(socket: &mut WebSocketStream<S>, notices: &[Notice]) -> Option<()> {
+    for some in notices.chunks(NOTICES_AT_ONCE) {
+        send(socket, Message::text(serde_json::to_string(some).ok()?)).await?;
     }
+    Some(())
 }
 
 fn plain_text(status: StatusCode, text: &'static str) -> Response<Full<Bytes>> {
@@ -484,12 +486,16 @@ mod tests {
         }
     }
 
-    async fn register(door: &Door, secret: u8) -> (DeviceId, Device) {
+    fn door() -> Door {
+        Door::new(Settings::new(Arc::new(|bytes: &mut [u8]| bytes.fill(7))), CancellationToken::new())
+    }
+
+    async fn ask_to_register(door: &Door, secret: u8, entrance: Entrance) -> (DeviceId, Device) {
         let (here, there) = duplex(64 * 1024);
         let door = door.clone();
         tokio::spawn(async move {
             let mut socket = WebSocketStream::from_raw_socket(there, Role::Server, None).await;
-            door.serve(&mut socket, Ipv4Addr::LOCALHOST.into(), Entrance::Plain).await
+            door.serve(&mut socket, Ipv4Addr::LOCALHOST.into(), entrance).await
         });
         let mut device = WebSocketStream::from_raw_socket(here, Role::Client, None).await;
         let FromHub::Hello { nonce, .. } = hears(&mut device).await else { panic!("a hub greets first") };
@@ -497,15 +503,25 @@ mod tests {
         let (id, proof) = (DeviceId(key.verifying_key().to_bytes()), key.sign(&to_sign(&nonce)));
         let register = ToHub::Register { id, proof: to_hex(&proof.to_bytes()), card: Card::default() };
         device.send(Message::text(serde_json::to_string(&register).unwrap())).await.unwrap();
+        (id, device)
+    }
+
+    async fn register(door: &Door, secret: u8) -> (DeviceId, Device) {
+        let (id, mut device) = ask_to_register(door, secret, Entrance::Open).await;
         assert_eq!(hears(&mut device).await, FromHub::Welcome);
         (id, device)
+    }
+
+    #[tokio::test]
+    async fn an_outdated_device_is_told_how_to_upgrade() {
+        let (_, mut device) = ask_to_register(&door(), 1, Entrance::Outdated).await;
+        assert_eq!(hears(&mut device).await, FromHub::Refused { why: OUTDATED.to_owned() });
     }
 
     // Shows p2p-academics 03, 08, 41.
     #[tokio::test(start_paused = true)]
     async fn whoever_comes_is_told_who_is_there_and_whoever_says_nothing_for_15_seconds_is_gone() {
-        let settings = Settings::new(Arc::new(|bytes: &mut [u8]| bytes.fill(7)));
-        let door = Door::new(settings, CancellationToken::new());
+        let door = door();
         let (ann, mut hers) = register(&door, 1).await;
         let (bob, mut his) = register(&door, 2).await;
         let mut told = Vec::new();

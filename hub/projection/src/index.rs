@@ -18,6 +18,7 @@
 use std::{sync::Arc, time::Duration};
 
 use loop_hub_consensus::log::{Found, Stretch};
+use loop_proto::backoff::Backoff;
 use loop_raft_store::adapter::StateReader;
 use metrics::counter;
 use mysql_async::{Row, from_row_opt, prelude::Queryable};
@@ -39,8 +40,8 @@ use crate::config::ProjectionConfig;
 
 /// Longest wait for an answer: a peer waits with it.
 const QUERY_TIMEOUT: Duration = Duration::from_millis(50);
-/// For how long the database is not asked after it has failed, the first time and at most.
-const REST: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(600));
+/// The database is not asked for so long after it has failed.
+const REST: Backoff = Backoff::new(Duration::from_secs(10), Duration::from_secs(600));
 /// Questions at once; whoever comes then goes through the log.
 const AT_ONCE: usize = 4;
 /// Most forums of one question.
@@ -129,7 +130,7 @@ impl TableIndex {
         extent: Arc<Extent>,
         status: Arc<Status>,
     ) -> Self {
-        let habit = Habit { rests_until: None, next_rest: REST.0, told: None };
+        let habit = Habit { rests_until: None, next_rest: REST.first, told: None };
         let turns = Semaphore::new(AT_ONCE);
         Self { config, state, extent, status, within: QUERY_TIMEOUT, turns, habit: Mutex::new(habit) }
     }
@@ -163,7 +164,7 @@ impl TableIndex {
     fn judge(&self, answer: Result<Answer, Trouble>) -> Result<Vec<u64>, Declined> {
         let (outcome, judged) = match answer {
             Ok(Answer::Whole(ids)) => {
-                self.habit.lock().next_rest = REST.0;
+                self.habit.lock().next_rest = REST.first;
                 self.tell(true, "");
                 ("answered", Ok(ids))
             }
@@ -187,7 +188,7 @@ impl TableIndex {
         let mut habit = self.habit.lock();
         let rest = habit.next_rest;
         habit.rests_until = Some(Instant::now() + rest);
-        habit.next_rest = (rest * 2).min(REST.1);
+        habit.next_rest = REST.next(rest);
     }
 
     /// One line whenever it changes.

@@ -5,6 +5,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use loop_proto::backoff::Backoff;
 use loop_raft_store::{adapter::StateReader, machine::HubState};
 use metrics::counter;
 use tokio::{
@@ -37,7 +38,7 @@ const GATHER: Duration = Duration::from_millis(40);
 /// How often a writer says that it is alive, and looks whether the tables are, and how much they hold.
 const BEAT: Duration = Duration::from_secs(5);
 /// Pauses between attempts.
-const PAUSE: (Duration, Duration) = (Duration::from_millis(250), Duration::from_secs(15));
+const PAUSE: Backoff = Backoff::new(Duration::from_millis(250), Duration::from_secs(15));
 /// How often a comparison begins again because the tables were made anew meanwhile.
 const VERIFY_TRIES: usize = 3;
 /// Between two looks at whether the last step of the log has come.
@@ -92,7 +93,7 @@ pub struct Following {
 impl Writer {
     /// Runs until shutdown.
     pub async fn run(mut self) {
-        let mut pause = PAUSE.0;
+        let mut pause = PAUSE.first;
         // Whoever asked for tables made anew while there was no database.
         let mut asked = None;
         loop {
@@ -113,7 +114,7 @@ impl Writer {
                     Some(Order::Verify(answer)) => drop(answer.send(Err(trouble))),
                     None => return,
                 },
-                () = sleep(pause) => pause = (pause * 2).min(PAUSE.1),
+                () = sleep(pause) => pause = PAUSE.next(pause),
             }
         }
     }
@@ -142,7 +143,7 @@ impl Writer {
         if let Some(asked) = asked.take() {
             let _ = asked.send(Ok(self.written()));
         }
-        *pause = PAUSE.0;
+        *pause = PAUSE.first;
         self.status.enter(Phase::Following);
         let Mark { applied, newest, .. } = self.written();
         tracing::info!(place = %self.config.place, applied, newest, "the projection is written");
@@ -269,7 +270,7 @@ impl Writer {
             () = self.shutdown.cancelled() => return Err(Trouble("this hub stops".to_owned())),
             () = sleep(self.patience) => {}
         }
-        self.patience = (self.patience * 2).clamp(PAUSE.0, PAUSE.1);
+        self.patience = PAUSE.next(self.patience);
         self.rebuild(database).await
     }
 

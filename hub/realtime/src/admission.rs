@@ -45,22 +45,16 @@ pub trait SiteRules: Send + Sync {
     ) -> BoxFuture<'a, Result<(u32, String), Refusal>>;
 
     /// The user who has signed on with this `sub` in their token.
-    fn user_of(&self, _site: Scope, _sub: &str) -> Option<u32> {
-        None
-    }
+    fn user_of(&self, site: Scope, sub: &str) -> Option<u32>;
 
     /// Whether a user who has entered still may.
     fn may_stay(&self, site: Scope, user: u32, origin: Option<&str>) -> Result<(), Refusal>;
 
     /// Returns a number that changes when tokens which were valid for a site may no longer be.
-    fn key_stamp(&self, _site: Scope) -> u64 {
-        0
-    }
+    fn key_stamp(&self, site: Scope) -> u64;
 
     /// Begins to follow the changes that can make [`Self::may_stay`] refuse somebody.
-    fn follow_changes(&self) -> ChangedSites {
-        Box::new(|| None)
-    }
+    fn follow_changes(&self) -> ChangedSites;
 
     /// Whether one user may write to another. Only the sender's hub knows their address.
     fn may_send(&self, site: Scope, sender: u32, recipient: u32, from: Option<IpAddr>)

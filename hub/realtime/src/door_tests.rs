@@ -19,8 +19,8 @@ use tokio_util::sync::CancellationToken;
 
 use super::*;
 use crate::{
-    ChangedSites, Forward, Passed, Refusal, Seat, Seats, Settings, SiteRules, core::storm::messages::answer,
-    forward::NoOtherHub,
+    ChangedSites, Forward, Passed, Refusal, Roster, Seat, Seats, Settings, SiteRules,
+    core::storm::messages::answer, forward::NoOtherHub,
 };
 
 fn door(sessions_max: usize) -> Door {
@@ -32,13 +32,26 @@ fn running(realtime: Arc<Realtime>) -> Door {
     Door::new(realtime)
 }
 
+/// Hands over another hub's message on a link that loses all receipts.
+fn hear_without_receipt(door: &Door, message: &v1::RealtimeMessage) {
+    door.realtime.message_from_hub(message, &tokio::sync::mpsc::unbounded_channel().0);
+}
+
 /// The way to the one other hub there is.
 #[derive(Default)]
 struct OtherHub(OnceLock<Door>);
 
 impl Forward for OtherHub {
     fn forward(&self, _: u64, message: v1::RealtimeMessage) -> bool {
-        self.0.get().map(|door| door.realtime.heard_message(message)).is_some()
+        self.0.get().map(|door| hear_without_receipt(door, &message)).is_some()
+    }
+
+    fn forward_in_site(&self, _: u64, _: v1::RealtimeSiteMessage) -> bool {
+        false
+    }
+
+    fn is_linked(&self, _: u64) -> bool {
+        false
     }
 
     fn storm(&self, _: u64, news: v1::StormNews) -> Result<(), v1::StormNews> {
@@ -409,7 +422,7 @@ async fn a_message_at_the_limits_is_accepted_from_another_hub() {
     let head = format!(r#"{{"from":"Anna","to":"Billy",{}"text":""#, r#""x":0,"#.repeat(253));
     let json = format!("{head}{}\"}}", "x".repeat(32_768 - head.len() - 2));
     let json = crate::core::message::Message::parse(&json).unwrap().forwarded_json();
-    door.realtime.heard_message(v1::RealtimeMessage { json: json.clone(), receipt_id: 0 });
+    hear_without_receipt(&door, &v1::RealtimeMessage { json: json.clone(), receipt_id: 0 });
     assert_eq!(billy.next("42[\"im\",").await, json + "]");
 }
 
@@ -430,8 +443,12 @@ async fn a_callback_says_delivered_only_when_the_recipient_has_fetched_the_messa
     assert_eq!(outcome("Billy", None).await, r#"null "unconfirmed""#);
     assert_eq!(outcome("Carl", None).await, r#"false "offline""#);
 
-    // Like an older hub, that one delivers messages and sends no receipts.
-    assert!(one.realtime.heard_users(2, two.realtime.news(None).0.remove(0)));
+    // That hub delivers messages, and its receipts are lost.
+    assert!(one.realtime.roster_from_hub(
+        Roster::Open,
+        2,
+        two.realtime.roster_news(Roster::Open, None).0.remove(0)
+    ));
     assert_eq!(outcome("Carl", None).await, r#"null "unconfirmed""#);
     assert!(one.realtime.held().any(|(what, (held, _))| (what, held) == ("realtime_callbacks", 0)));
 }
@@ -467,8 +484,8 @@ async fn a_lost_hub_is_told_only_to_clients_whose_user_is_on_another_hub_too() {
     let anna = Polling::named(&one, "Anna").await;
     let ben = Polling::named(&one, "Ben").await;
     let _annas_phone = Polling::named(&two, "Anna").await;
-    for news in two.realtime.news(None).0 {
-        assert!(one.realtime.heard_users(2, news));
+    for news in two.realtime.roster_news(Roster::Open, None).0 {
+        assert!(one.realtime.roster_from_hub(Roster::Open, 2, news));
     }
 
     // The sender may be on a third hub, which still reaches Anna's phone.
@@ -493,8 +510,8 @@ async fn a_client_learns_of_the_messages_that_passed_while_its_hub_was_not_linke
     assert!(!carl.hear().await.1.contains("hub_lost"));
 
     // The link is back, but it takes no message.
-    for news in two.realtime.news(None).0 {
-        assert!(one.realtime.heard_users(2, news));
+    for news in two.realtime.roster_news(Roster::Open, None).0 {
+        assert!(one.realtime.roster_from_hub(Roster::Open, 2, news));
     }
     ben.say(r#"42["im",{"from":"Ben","to":"Ben","message":"a note"}]"#).await;
     assert_eq!(one.realtime.take_missed(2), None);
@@ -522,6 +539,14 @@ impl SiteRules for CountingRules {
         _: IpAddr,
     ) -> futures::future::BoxFuture<'a, Result<(u32, String), Refusal>> {
         Box::pin(async move { Ok((token.parse().unwrap(), "Ann".to_owned())) })
+    }
+
+    fn user_of(&self, _: Scope, _: &str) -> Option<u32> {
+        None
+    }
+
+    fn key_stamp(&self, _: Scope) -> u64 {
+        0
     }
 
     fn may_stay(&self, _: Scope, _: u32, _: Option<&str>) -> Result<(), Refusal> {

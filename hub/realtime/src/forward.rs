@@ -2,14 +2,10 @@
 
 use std::pin::Pin;
 
-use futures::future::BoxFuture;
 use loop_proto::v1;
 
 /// An answer that another hub gives, if it can be reached.
 pub type Passed<'a> = Pin<Box<dyn Future<Output = Option<v1::PassPollReply>> + Send + 'a>>;
-
-/// A receipt for another hub, once it is known.
-pub type Receipt = BoxFuture<'static, v1::RealtimeReceipt>;
 
 /// How things get to other hubs.
 pub trait Forward: Send + Sync + 'static {
@@ -17,14 +13,10 @@ pub trait Forward: Send + Sync + 'static {
     fn forward(&self, hub: u64, message: v1::RealtimeMessage) -> bool;
 
     /// The same for a message inside a site.
-    fn forward_in_site(&self, _hub: u64, _message: v1::RealtimeSiteMessage) -> bool {
-        false
-    }
+    fn forward_in_site(&self, hub: u64, message: v1::RealtimeSiteMessage) -> bool;
 
     /// Whether there is a way to a hub, however much waits for it.
-    fn is_linked(&self, _hub: u64) -> bool {
-        false
-    }
+    fn is_linked(&self, hub: u64) -> bool;
 
     /// Like [`Self::forward`], for what storms have to say, which is handed back if it cannot be taken now.
     fn storm(&self, hub: u64, news: v1::StormNews) -> Result<(), v1::StormNews>;
@@ -40,6 +32,14 @@ pub(crate) struct NoOtherHub;
 #[cfg(test)]
 impl Forward for NoOtherHub {
     fn forward(&self, _: u64, _: v1::RealtimeMessage) -> bool {
+        false
+    }
+
+    fn forward_in_site(&self, _: u64, _: v1::RealtimeSiteMessage) -> bool {
+        false
+    }
+
+    fn is_linked(&self, _: u64) -> bool {
         false
     }
 

@@ -3,7 +3,6 @@
 //! What clients are told follows under one lock, in the order in which it was heard, so that no message overtakes another. JSON is
 //! made outside of it.
 
-mod compat;
 mod delivery;
 mod flow;
 mod gaps;
@@ -386,7 +385,7 @@ impl Realtime {
         let session = state.sessions.get_mut(id)?;
         // A copy of its own, by which it is known when it has been read.
         let packet = Str::copy_from_slice(packet);
-        if !state.unread.add_within(id, packet.clone().into(), self.now(), limit) {
+        if !state.unread.add(id, packet.clone().into(), self.now(), limit) {
             measure::dropped(Dropped::SlowClient);
             return None;
         }

@@ -23,7 +23,7 @@ mod ways;
 pub use admission::{Admission, ChangedSites, OpenTo, SiteRules};
 pub use classic::keep as keep_classic_link;
 pub use door::Door;
-pub use forward::{Forward, Passed, Receipt};
+pub use forward::{Forward, Passed};
 pub use gateway::{Realtime, Roster};
 pub use settings::{ClassicServer, Clock, Seat, Seats, Settings};
 pub use storms::Storms;

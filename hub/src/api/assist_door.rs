@@ -57,8 +57,7 @@ impl Introduces for AssistDoor {
         let call = request.extensions_mut().remove::<ClientCall>().expect("the edge adds the parsed call");
         let is_banned = Arc::new(Readers::ban_check(self.log.clone(), call));
         Box::pin(async move {
-            let answer =
-                self.door.answer_unless_banned(request, Reader { session_id, forum }, from, is_banned).await;
+            let answer = self.door.answer(request, Reader { session_id, forum }, from, is_banned).await;
             let (_, (places, places_max)) = self.hall.held();
             if answer.status() == StatusCode::SERVICE_UNAVAILABLE && places >= places_max {
                 self.log.refusals().count(Resource::Connections);

@@ -122,9 +122,6 @@ fn geo(options: &Options) -> Result<Option<Arc<GeoDatabase>>, ConfigError> {
 
 #[cfg(test)]
 mod tests {
-    use loop_proto::v1::{self, command::Body};
-    use loop_raft_store::machine::{self, Bounds, HubState, level};
-
     use super::*;
 
     fn read(
@@ -182,15 +179,6 @@ mod tests {
             assert_eq!(line.said.contains("cannot leave a local network"), is_confined, "{servers}");
             assert_eq!(line.remedy.contains("--assist-ice-servers"), is_confined, "{servers}");
         }
-    }
-
-    #[test]
-    fn owners_decide_only_if_the_operator_has_not() {
-        let mut state = HubState::new(Bounds::default());
-        let body = Some(Body::RaiseLevel(v1::RaiseLevel { level: level::KNOWN }));
-        machine::apply_command(&mut state, v1::Command { request_id: vec![1; 16].into(), at_ms: 1, body });
-        let choices = [AssistedForums::None, AssistedForums::Chosen, AssistedForums::All];
-        assert_eq!(choices.map(|forums| forums.are_chosen(&state)), [false, true, false]);
     }
 
     #[test]

@@ -40,7 +40,7 @@ impl Chat {
 
     /// Who gets a message, and the packet. `None`: it is none.
     pub fn route(&self, json: &str) -> Option<(Vec<ClientId>, String)> {
-        let message = Message::read(json).ok()?;
+        let message = Message::parse(json).ok()?;
         let to = self.users.route(&message).here.into_iter().map(|id| ClientId(id.0)).collect();
         Some((to, message.event()))
     }

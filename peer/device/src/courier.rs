@@ -3,6 +3,7 @@
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use loop_device_proto::core::DeviceId;
+use loop_proto::backoff::Backoff;
 use parking_lot::Mutex;
 use tokio::{
     sync::Semaphore,
@@ -21,8 +22,8 @@ use crate::{
 /// How often it is looked whether there is something to bring, and one member of each room has its turn.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
-/// Pauses before somebody is told again who did not answer, or took nothing: the first, and the longest.
-const PAUSES: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));
+/// Pauses before somebody is told again who did not answer, or took nothing.
+const PAUSES: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(30));
 
 /// Rounds with one member in a row: whoever always wants more must wait.
 const ROUNDS_MAX: u32 = 100;
@@ -105,20 +106,20 @@ impl Courier {
     }
 
     async fn bring(self: Arc<Self>, id: RoomId, other: DeviceId) {
-        let mut pause = PAUSES.0;
+        let mut pause = PAUSES.first;
         for rounds in 1_u32.. {
             match self.round(id, other).await {
-                Round::Progress => pause = PAUSES.0,
+                Round::Progress => pause = PAUSES.first,
                 Round::Unfinished => {}
                 // A pause would only delay the next message.
                 Round::Nothing if !self.is_due(&id, &other) => {}
                 Round::Nothing => {
                     sleep(pause).await;
-                    pause = (pause * 2).min(PAUSES.1);
+                    pause = PAUSES.next(pause);
                 }
             }
             if rounds % ROUNDS_MAX == 0 {
-                sleep(PAUSES.0).await;
+                sleep(PAUSES.first).await;
             }
             // Locked while it is looked: what is said from now on is brought by somebody else.
             let mut on_the_way = self.on_the_way.lock();

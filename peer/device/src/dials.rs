@@ -4,11 +4,14 @@
 use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
 
 use loop_device_proto::addresses::{is_local, is_public};
-use loop_proto::rate_limit::{Quota, TokenBucket};
+use loop_proto::{
+    backoff::Backoff,
+    rate_limit::{Quota, TokenBucket},
+};
 use tokio::time::Instant;
 
 /// An address that did not answer is left alone for so long, and each time for twice as long as before.
-const PAUSES: (Duration, Duration) = (Duration::from_secs(60), Duration::from_secs(3600));
+const PAUSES: Backoff = Backoff::new(Duration::from_secs(60), Duration::from_secs(3600));
 
 /// Limits connections to addresses that have not answered yet.
 const TRIES: Quota = Quota { burst: 16, every: Duration::from_secs(5) };
@@ -46,10 +49,10 @@ impl Dials {
             }
             Some(tried) if tried.at > now => false,
             Some(tried) => {
-                let pause = (tried.pause * 2).min(PAUSES.1);
+                let pause = PAUSES.next(tried.pause);
                 self.try_now(address, pause, now)
             }
-            None => may && self.try_now(address, PAUSES.0, now),
+            None => may && self.try_now(address, PAUSES.first, now),
         }
     }
 
@@ -58,7 +61,7 @@ impl Dials {
         if !self.tries.try_acquire(TRIES, now) {
             return false;
         }
-        self.tried.retain(|_, tried| tried.at + PAUSES.1 > now);
+        self.tried.retain(|_, tried| tried.at + PAUSES.longest > now);
         self.tried.insert(address, Tried { answers: false, at: now + pause, pause });
         true
     }
@@ -73,7 +76,7 @@ impl Dials {
     /// How it ended.
     pub fn ended(&mut self, address: SocketAddr, answers: bool, now: Instant) {
         if let Some(tried) = self.tried.get_mut(&address) {
-            let pause = if answers { PAUSES.0 } else { tried.pause };
+            let pause = if answers { PAUSES.first } else { tried.pause };
             *tried = Tried { answers, at: if answers { now } else { now + pause }, pause };
         }
     }

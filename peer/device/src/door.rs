@@ -21,7 +21,7 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{
     answers::Answers,
-    reach::PATH,
+    direct_calls::PATH,
     sockets,
     strangers::{Place, Places, STAYS_MAX, question},
 };

@@ -11,7 +11,7 @@ use anyhow::Context;
 use clap::{CommandFactory, Parser, Subcommand};
 use loop_device::{
     config::{Config, Options},
-    passphrase, pdf, run_invited,
+    passphrase, pdf, run,
 };
 use loop_net::{
     log_filter,
@@ -93,7 +93,7 @@ fn start(cli: Cli) -> anyhow::Result<()> {
             stop_with_terminal(shutdown.clone())?;
         }
         let ready = |page: &str| println!("Your page: {page}");
-        run_invited(config, cli.join.as_deref(), passphrase, program, shutdown, ready)
+        run(config, cli.join.as_deref(), passphrase, program, shutdown, ready)
             .await
             .map_err(anyhow::Error::from)
     });

@@ -30,11 +30,7 @@ pub fn of(folder: &Path, file: Option<&Path>) -> io::Result<Option<String>> {
 fn read(file: impl Read) -> io::Result<String> {
     let mut bytes = Vec::new();
     file.take(BYTES_MAX).read_to_end(&mut bytes)?;
-    // The byte order mark of UTF-8 stays: earlier releases have locked folders with it.
-    let text = match std::str::from_utf8(&bytes) {
-        Ok(text) if !text.contains('\0') => text.to_owned(),
-        _ => loop_net::settings::decode(&bytes)?,
-    };
+    let text = loop_net::settings::decode(&bytes)?;
     match text.lines().next() {
         Some(line) if !line.is_empty() => Ok(line.to_owned()),
         _ => Err(io::Error::other("its first line is empty")),
@@ -66,6 +62,7 @@ mod tests {
         assert_eq!(read(&b"where sand goes \r\nand mud\n"[..]).unwrap(), "where sand goes ");
         assert_eq!(read(&b"where sand goes"[..]).unwrap(), "where sand goes");
         assert_eq!(read(&b"\xff\xfes\0a\0n\0d\0\r\0\n\0"[..]).unwrap(), "sand");
+        assert_eq!(read("\u{feff}sand".as_bytes()).unwrap(), "sand");
         assert!(read(&b"\nwhere sand goes"[..]).is_err() && read(&b""[..]).is_err());
     }
 }

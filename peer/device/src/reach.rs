@@ -1,36 +1,21 @@
 //! Asking another device: directly where it listens, else through a hub. Remembers how long each takes to answer, and tells the hubs who
 //! does not.
 
-use std::{collections::BTreeMap, net::SocketAddr, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use futures::{StreamExt, stream};
-use loop_device_proto::{
-    core::DeviceId,
-    wire::{MESSAGE_BYTES_MAX, ToHub},
-};
+use loop_device_proto::{core::DeviceId, wire::ToHub};
 use parking_lot::Mutex;
-use reqwest::redirect;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
 use crate::{
     calls::{Answer, Ask, decode, encode},
     dials::Dials,
+    direct_calls::DirectCalls,
     hubs::Hubs,
     keys::Keys,
 };
-
-/// Where devices answer one another, on their own ports.
-pub const PATH: &str = "/loop-device";
-
-/// How long a direct answer may take. On a new connection, TCP's slow start needs about six round trips for a piece.
-const DIRECT_WITHIN: Duration = Duration::from_secs(10);
-
-/// How long a connection may take: a round trip, and a second for a lost SYN. Most that fail do so at once.
-const CONNECT_WITHIN: Duration = Duration::from_secs(3);
-
-/// A connection that was not used for so long is not used again: the other side is about to end it.
-const IDLE_MAX: Duration = Duration::from_secs(20);
 
 /// How often everybody is asked whether they are there.
 const PING_EVERY: Duration = Duration::from_secs(10);
@@ -48,19 +33,16 @@ struct Known {
 pub struct Reach {
     keys: Arc<Keys>,
     hubs: Arc<Hubs>,
-    http: reqwest::Client,
+    direct: DirectCalls,
     dials: Mutex<Dials>,
     known: Mutex<BTreeMap<DeviceId, Known>>,
 }
 
 impl Reach {
     /// Nobody was asked yet. `everywhere`: whoever says that they are in this machine's own network is looked for there.
-    pub fn new(keys: Arc<Keys>, hubs: Arc<Hubs>, everywhere: bool) -> reqwest::Result<Self> {
-        // A proxy of the environment is for the web. Whoever is asked has no say in who is asked next.
-        let http = reqwest::Client::builder().no_proxy().redirect(redirect::Policy::none());
-        let http = http.connect_timeout(CONNECT_WITHIN).timeout(DIRECT_WITHIN).pool_idle_timeout(IDLE_MAX);
+    pub fn new(keys: Arc<Keys>, hubs: Arc<Hubs>, everywhere: bool) -> Self {
         let dials = Mutex::new(Dials::new(everywhere, Instant::now()));
-        Ok(Self { keys, hubs, http: http.build()?, dials, known: Mutex::default() })
+        Self { keys, hubs, direct: DirectCalls::default(), dials, known: Mutex::default() }
     }
 
     /// Asks a device. `None` if it is not there, or what came is no answer.
@@ -70,7 +52,8 @@ impl Reach {
             && self.dials.lock().begin(route.address, route.is_near, Instant::now())
         {
             let (sealed, key) = self.keys.seal(&to, &question)?;
-            let answer = self.post(route.address, sealed).await.and_then(|answer| decode(key.open(&answer)?));
+            let answer = self.direct.post(route.address, sealed.into()).await;
+            let answer = answer.and_then(|answer| decode(key.open(&answer)?));
             self.dials.lock().ended(route.address, answer.is_some(), Instant::now());
             self.hubs.tried(to, &route, answer.is_some());
             if answer.is_some() {
@@ -88,19 +71,6 @@ impl Reach {
         {
             self.dials.lock().end_pause(route.address, Instant::now());
         }
-    }
-
-    async fn post(&self, address: SocketAddr, sealed: Vec<u8>) -> Option<Vec<u8>> {
-        let sent = self.http.post(format!("http://{address}{PATH}")).body(sealed).send().await.ok()?;
-        let mut answer = sent.error_for_status().ok()?;
-        let mut bytes = Vec::new();
-        while let Some(part) = answer.chunk().await.ok()? {
-            if bytes.len() + part.len() > MESSAGE_BYTES_MAX {
-                return None;
-            }
-            bytes.extend_from_slice(&part);
-        }
-        Some(bytes)
     }
 
     /// How long some of `devices` take to answer, ms; the most there is for those that do not. This device does not ask all of them.

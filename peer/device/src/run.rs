@@ -47,25 +47,13 @@ pub enum RunError {
     /// A port.
     #[error("cannot listen on {0}: {1}; name another address with {2}")]
     Listen(SocketAddr, io::Error, &'static str),
-    /// The HTTP client.
-    #[error("cannot make connections: {0}")]
-    Client(#[from] reqwest::Error),
 }
 
 /// Runs a device until `shutdown`. `passphrase` opens its folder, `program` is what reads PDFs, and `ready` is told the address of the
 /// owner's page.
+///
+/// With the link of an `invitation`, the device first joins that circle, unless it has joined by that link before.
 pub async fn run(
-    config: Config,
-    passphrase: Option<String>,
-    program: PathBuf,
-    shutdown: CancellationToken,
-    ready: impl FnOnce(&str),
-) -> Result<(), RunError> {
-    run_invited(config, None, passphrase, program, shutdown, ready).await
-}
-
-/// The same for a device that first joins a circle by the link of an invitation, unless it has joined by that one before.
-pub async fn run_invited(
     config: Config,
     invitation: Option<&str>,
     passphrase: Option<String>,
@@ -96,8 +84,8 @@ pub async fn run_invited(
     let library = Library::open(&config.data_dir, program, store.clone(), hubs.clone(), pulse.clone())
         .map_err(folder)?;
     library.seal_open().await?;
-    let (library, reach) =
-        (Arc::new(library), Arc::new(Reach::new(keys.clone(), hubs.clone(), config.local_trial)?));
+    let library = Arc::new(library);
+    let reach = Arc::new(Reach::new(keys.clone(), hubs.clone(), config.local_trial));
     let downloads =
         Downloads::open(library.clone(), reach.clone(), hubs.clone(), store.clone(), pulse.clone())?;
     let device = Arc::new(Device {

@@ -202,8 +202,7 @@ impl Talk {
     /// large room would use up its changes.
     pub fn remove_revoked(&self, is_there: impl Fn(&DeviceId) -> bool) -> Result<(), StoreError> {
         let is_first = |room: &Conversation| {
-            let can = |member: &DeviceId| is_there(member) && room.older().all(|older| older != *member);
-            let first = room.roster().with(Standing::Member).find(can);
+            let first = room.roster().with(Standing::Member).find(&is_there);
             first.is_none_or(|first| self.keys.id() <= first)
         };
         let is_due = |room: &Conversation| {

@@ -51,7 +51,7 @@ pub fn device(folder: &TempDir) -> (Arc<Answers>, Arc<Hubs>) {
         library: Arc::new(library),
         talk: Arc::new(Talk::new(keys.clone(), store.clone(), hubs.clone(), pulse)),
         hubs: hubs.clone(),
-        reach: Arc::new(Reach::new(keys.clone(), hubs.clone(), true).unwrap()),
+        reach: Arc::new(Reach::new(keys.clone(), hubs.clone(), true)),
         presence: Arc::new(Presence::new(hubs.clone(), Duration::ZERO)),
         keys,
         store,

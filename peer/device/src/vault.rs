@@ -103,7 +103,7 @@ impl Vault {
         let is_kept = kept.is_some();
         let vault = Self { key, file, is_locked: Mutex::new(was_locked) };
         if !is_kept || (passphrase.is_some() && !was_locked) {
-            vault.lock(passphrase.map(without_byte_order_mark))?;
+            vault.lock(passphrase)?;
         }
         Ok(vault)
     }
@@ -153,19 +153,16 @@ impl Vault {
 
 fn unlocked(kept: &[u8], passphrase: &str) -> Result<Key, VaultError> {
     let (salt, sealed) = kept.split_at(SALT_BYTES);
-    let typed = without_byte_order_mark(passphrase);
-    match sealing::open(&stretched(passphrase, salt)?, sealed) {
-        Some(key) => key.try_into().map_err(|_| VaultError::Damaged),
-        None if typed != passphrase => unlocked(kept, typed),
-        // Editors and copying add spaces that nobody sees.
-        None if typed.trim() != typed => unlocked(kept, typed.trim()),
-        None => Err(VaultError::Wrong),
+    // Editors and copying add spaces that nobody sees.
+    let trimmed = Some(passphrase.trim()).filter(|trimmed| *trimmed != passphrase);
+    // The first releases took a file's byte order mark for a part of the passphrase, and locked folders with it.
+    let marked = format!("\u{feff}{passphrase}");
+    for candidate in [Some(passphrase), trimmed, Some(&marked)].into_iter().flatten() {
+        if let Some(key) = sealing::open(&stretched(candidate, salt)?, sealed) {
+            return key.try_into().map_err(|_| VaultError::Damaged);
+        }
     }
-}
-
-/// An editor may put that mark before a passphrase, and nobody can type it.
-fn without_byte_order_mark(passphrase: &str) -> &str {
-    passphrase.trim_start_matches('\u{feff}')
+    Err(VaultError::Wrong)
 }
 
 /// The key that a passphrase stands for.
@@ -184,12 +181,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_byte_order_mark_is_no_part_of_a_new_passphrase_and_stays_part_of_an_old_one() {
-        let (folder, marked) = (tempfile::tempdir().unwrap(), Some("\u{feff}where sand goes"));
-        Vault::open(folder.path(), true, marked).unwrap();
-        Vault::open(folder.path(), false, marked).unwrap();
-        Vault::open(folder.path(), false, Some("where sand goes")).unwrap().lock(marked).unwrap();
-        Vault::open(folder.path(), false, marked).unwrap();
+    fn a_folder_that_was_locked_with_a_byte_order_mark_opens_without_it() {
+        let folder = tempfile::tempdir().unwrap();
+        Vault::open(folder.path(), true, Some("\u{feff}where sand goes")).unwrap();
+        Vault::open(folder.path(), false, Some("where sand goes")).unwrap();
     }
 
     // Shows p2p-academics 36.

@@ -1,7 +1,4 @@
 //! The closed circle, bans and delisted papers, as hubs and devices tell them to one another.
-//!
-//! A device of an earlier release hangs up on what it cannot read. So all of this is said only to one that asks for it in the query of
-//! its address.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,10 +6,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::core::{Card, Change, DeviceId, Line, PaperHash};
 
-/// The query of a device in the open directory that reads [`Notice`]s.
+/// The query of a device in the open directory.
 pub const OPEN_QUERY: &str = "notices";
 
-/// The query of a device that begins with [`Join`], and reads notices too.
+/// The query of a device that begins with [`Join`].
 pub const CIRCLE_QUERY: &str = "circle";
 
 /// What stands between a hub's address and the `#` before the code, in an invitation's link.
@@ -20,7 +17,6 @@ pub const INVITATION_PATH: &str = "/devices?invitation";
 
 /// The first message of a member, or of a device that wants to become one.
 #[derive(Clone, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Join {
     /// Who it is.
     pub id: DeviceId,
@@ -49,28 +45,22 @@ pub struct ProvenBan {
 /// So many bans take less than half of a message.
 const PROVEN_BANS_MAX: usize = 500;
 
-impl Join {
-    /// With these fields.
-    pub const fn new(id: DeviceId, proof: String, card: Card, code: String) -> Self {
-        Self { id, proof, card, code, bans: Vec::new() }
-    }
-
-    /// Adds the newest bans among these standings.
-    #[must_use]
-    pub fn with_bans(mut self, standings: &BTreeMap<DeviceId, Standing>) -> Self {
+impl ProvenBan {
+    /// Returns the newest bans among these standings.
+    pub fn newest(standings: &BTreeMap<DeviceId, Standing>) -> Vec<Self> {
+        let mut bans = Vec::new();
         for (device, standing) in standings {
-            let ban = |proof| ProvenBan { device: *device, at_ms: standing.ban_changed_at_ms, proof };
-            self.bans.extend(standing.ban_proof.map(ban));
+            let ban = |proof| Self { device: *device, at_ms: standing.ban_changed_at_ms, proof };
+            bans.extend(standing.ban_proof.map(ban));
         }
-        self.bans.sort_by_key(|ban| std::cmp::Reverse(ban.at_ms));
-        self.bans.truncate(PROVEN_BANS_MAX);
-        self
+        bans.sort_by_key(|ban| std::cmp::Reverse(ban.at_ms));
+        bans.truncate(PROVEN_BANS_MAX);
+        bans
     }
 }
 
 /// What the operator has decided about a device.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Standing {
     /// The name under which it was invited; `None`: it is no member, or the reader is none.
     pub name: Option<Line<100>>,
@@ -91,7 +81,7 @@ impl Standing {
             (self.ban_changed_at_ms, self.is_banned) = (told.ban_changed_at_ms, told.is_banned);
             self.ban_proof = told.ban_proof;
         } else if told.ban_changed_at_ms == self.ban_changed_at_ms {
-            // Hubs before 0.4.0 send a ban without its proof.
+            // A folder from before release 0.4.0 has its bans without their proofs.
             self.ban_proof = self.ban_proof.or(told.ban_proof);
         }
     }
@@ -105,7 +95,6 @@ pub fn admits(standing: Option<&Standing>, is_circle: bool) -> bool {
 /// From a hub, several in one JSON array. Those about all standings and delisted papers come before its welcome.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum Notice {
     /// A device's standing.
     Device(DeviceId, Standing),
@@ -119,7 +108,6 @@ pub enum Notice {
 
 /// All that the operator has decided.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Roster {
     /// The members, and whoever was banned once.
     pub devices: BTreeMap<DeviceId, Standing>,

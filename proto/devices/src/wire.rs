@@ -51,8 +51,7 @@ pub enum FromHub {
     Hello {
         /// To be signed; hexadecimal.
         nonce: String,
-        /// Where the hubs of its group speak HTTP, its own address first. A device may be at all of them. Earlier versions tell none.
-        #[serde(default)]
+        /// Where the hubs of its group speak HTTP, its own address first. A device may be at all of them.
         hubs: Vec<String>,
     },
     /// The device is listed. All there is follows, then what changes.

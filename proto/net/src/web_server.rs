@@ -42,6 +42,7 @@ where
 
     /// Its answer, of which the body has yet to come.
     pub async fn ask(&mut self, request: Request<B>) -> hyper::Result<Response<Incoming>> {
+        self.sender.ready().await?;
         self.sender.send_request(request).await
     }
 }

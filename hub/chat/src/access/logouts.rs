@@ -5,7 +5,7 @@
 
 use loop_proto::{ids::HubTime, sites::Scope, v1};
 use loop_raft_store::machine::{
-    HubState, level,
+    HubState,
     sites::{Entry, Key, Kind, Value},
 };
 use sha2::{Digest, Sha256};
@@ -41,7 +41,7 @@ pub(crate) fn record(state: &HubState, sessions: &[String], now: HubTime) -> Opt
     let is_stored = |id: &str| state.session(id).is_some() || state.is_session_revoked(id);
     let ending: Vec<_> =
         sessions.iter().filter(|id| is_stored(id) && !is_remembered(state, id)).take(AT_ONCE_MAX).collect();
-    if state.level() < level::PUSH || ending.is_empty() {
+    if ending.is_empty() {
         return None;
     }
     let mut earlier: Vec<_> = state.sites().between(key_at(0), key_at(u128::MAX)).collect();

@@ -432,7 +432,7 @@ impl Accounts {
         let assisted = self.log.read(|state| {
             let forums = self.settings.assisted_forums;
             let wish = options.assisted;
-            wish.filter(|wish| forums.are_chosen(state) && *wish != forums.has(state, Some(forum)))
+            wish.filter(|wish| forums.are_chosen() && *wish != forums.has(state, Some(forum)))
         });
         let change = v1::ChangeForum {
             forum_id: forum.get(),
@@ -589,10 +589,8 @@ impl Accounts {
         let (forum, deadline) = (visit.forum, visit.deadline);
         let look = |state: &HubState| {
             let is_closed = |forum| state.is_shut_out(None, forum);
-            let assisted = (
-                self.settings.assisted_forums.has(state, forum),
-                self.settings.assisted_forums.are_chosen(state),
-            );
+            let assisted =
+                (self.settings.assisted_forums.has(state, forum), self.settings.assisted_forums.are_chosen());
             (state.visitor(&visit.session_id, forum), forum.is_some_and(is_closed), assisted)
         };
         let (visitor, is_protected, (is_assisted, may_choose)) = self.log.read(look);

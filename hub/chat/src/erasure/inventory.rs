@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use loop_atomjump::{display_name, normalize};
 use loop_proto::{ids::ForumKey, sites::Scope, v1};
 use loop_raft_store::machine::{
-    HubState, Mailbox, level,
+    HubState, Mailbox,
     sites::{Destination, Entry, Key, Kind, Queue, SiteRole, Value},
 };
 
@@ -272,10 +272,7 @@ fn of_ban(state: &HubState, scope: Scope, ban: &v1::SiteBan, removal: Removal<'_
 pub(crate) fn banned_identity(state: &HubState, scope: Scope, user: u32) -> u64 {
     match state.sites().get(&Key::new(scope, Kind::Ban, user.into())).map(|entry| &entry.value) {
         Some(Value::Ban(ban)) if ban.identity != 0 => ban.identity,
-        _ => state
-            .identity_hash(scope, state.sites().person(user))
-            .filter(|_| state.level() >= level::INVENTORY)
-            .unwrap_or(0),
+        _ => state.identity_hash(scope, state.sites().person(user)).unwrap_or(0),
     }
 }
 
@@ -403,7 +400,7 @@ mod tests {
         let mut state = HubState::new(Bounds::default());
         let (session_id, email, password) = ("aaa".into(), "ann@example.org".into(), "hash".into());
         let bodies = [
-            v1::command::Body::RaiseLevel(v1::RaiseLevel { level: level::KNOWN }),
+            v1::command::Body::RaiseLevel(v1::RaiseLevel { level: loop_raft_store::machine::level::KNOWN }),
             v1::command::Body::LogIn(v1::LogIn {
                 session_id,
                 email,

@@ -10,7 +10,7 @@ use loop_proto::{
     ids::{ForumId, ForumKey},
     v1::{self, command::Body},
 };
-use loop_raft_store::machine::{HubState, level, sites::Entry};
+use loop_raft_store::machine::{HubState, sites::Entry};
 use tokio::time::{Instant, timeout_at};
 
 use crate::{
@@ -72,7 +72,7 @@ pub(crate) async fn attempt(
 pub(crate) async fn withdraw_posts(calls: &Calls, job: &Entry) -> Result<(), DeletionError> {
     let count = |state: &HubState| {
         let is_stored = state.sites().get(&job.key).is_some_and(|stored| stored.value == job.value);
-        if is_stored && state.level() >= level::WITHDRAWALS { state.waiting_posts(job).count() } else { 0 }
+        if is_stored { state.waiting_posts(job).count() } else { 0 }
     };
     let mut before = usize::MAX;
     loop {
@@ -180,11 +180,8 @@ pub(crate) async fn revise(
     let (id, place, mut read) = (row.id, (row.shouted_at_s, row.id), Some(row));
     for _ in 0..REVISION_TRIES {
         let (known, read_at) = calls.log.read(|state| {
-            let is_allowed = state.level() >= level::INVENTORY;
-            let newest = state
-                .forum(forum)
-                .filter(|forum| is_allowed && forum.gap.is_none())
-                .map(|forum| forum.newest_record);
+            let newest =
+                state.forum(forum).filter(|forum| forum.gap.is_none()).map(|forum| forum.newest_record);
             (state.known_messages(forum).filter(|known| known.reaches(place)), newest)
         });
         let deadline = calls.log.deadline(PROPOSE_WITHIN);

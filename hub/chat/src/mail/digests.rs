@@ -12,12 +12,13 @@ use loop_atomjump::Words;
 use loop_hub_consensus::log::AgreedLog;
 use loop_net::buckets::{Buckets, Pace};
 use loop_proto::{
+    backoff::Backoff,
     ids::EmailKey,
     sites::Scope,
     v1::{self, Topic},
 };
 use loop_raft_store::machine::{
-    HubState, Mailbox, level,
+    HubState, Mailbox,
     sites::{Destination, Entry, Key, Queue, SiteRole, Value},
 };
 use sha2::{Digest, Sha256};
@@ -48,8 +49,8 @@ const CONFIRMATIONS: [(&str, Pace); 1] =
 const ALERTS: [(&str, Pace); 1] = [("alert", Pace { burst: 5, every: Duration::from_secs(3600) })];
 /// Addresses whose mails are counted.
 const PACES_MAX: usize = 65_536;
-/// The pause after a mail that the server has not taken doubles from the first of these to the second.
-const RETRY: (Duration, Duration) = (Duration::from_secs(60), Duration::from_secs(3600));
+/// These pauses follow a mail that the server has not taken.
+const RETRY: Backoff = Backoff::new(Duration::from_secs(60), Duration::from_secs(3600));
 /// For all messages of a digest, because other mail waits meanwhile. Those that are late are linked without their text.
 const TEXTS_WITHIN: Duration = Duration::from_secs(5);
 
@@ -156,7 +157,7 @@ impl Digests {
         if let Some(timer) = self.timers.get_mut(&queue) {
             (timer.since, timer.failures, timer.is_plain) =
                 (Instant::now(), timer.failures.saturating_add(1), false);
-            timer.pause = Some(outbox::backoff(RETRY, timer.failures, random));
+            timer.pause = Some(outbox::jittered(RETRY.after(timer.failures), random));
         }
     }
 
@@ -176,8 +177,7 @@ impl Digests {
             );
             let expires_at_s = state.sites().get(&entry.key).map(|before| before.expires_at_s);
             let has_room = expires_at_s.is_some() || state.has_room_in(site, entry.key.kind, entry.bytes());
-            (has_it && has_room && state.level() >= level::PUSH)
-                .then(|| entry.until(expires_at_s.unwrap_or(0)))
+            (has_it && has_room).then(|| entry.until(expires_at_s.unwrap_or(0)))
         })
     }
 

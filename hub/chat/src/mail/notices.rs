@@ -20,7 +20,6 @@ use loop_proto::{
 use loop_raft_store::machine::{
     HubState,
     command::SITE_BATCH_MAX,
-    level,
     mail::Told,
     sites::{Destination, Entry, Queue, Value},
 };
@@ -68,9 +67,7 @@ struct Term<'a> {
 impl Work for Term<'_> {
     fn pass(&mut self) -> BoxFuture<'_, Result<(), Failure>> {
         Box::pin(async {
-            let is_on =
-                |state: &HubState| state.level() >= level::OUTBOX && !state.sites().backups().is_drill;
-            if !self.readers.log.read(is_on) {
+            if self.readers.log.read(|state| state.sites().backups().is_drill) {
                 return Ok(());
             }
             let stored = self.store_news().await;

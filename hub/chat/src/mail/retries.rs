@@ -2,19 +2,19 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
+use loop_proto::backoff::Backoff;
 use tokio::time::Instant;
 
-use crate::outbox::backoff;
+use crate::outbox::jittered;
 
 /// A greylisting server takes a mail after a few minutes.
-pub(super) const FOR_MAIL: (Duration, Duration) = (Duration::from_secs(60), Duration::from_secs(600));
+pub(super) const FOR_MAIL: Backoff = Backoff::new(Duration::from_secs(60), Duration::from_secs(600));
 /// A peer that restarts is back within seconds, and one that sleeps is away for hours.
-pub(super) const FOR_FORUM: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(300));
+pub(super) const FOR_FORUM: Backoff = Backoff::new(Duration::from_secs(10), Duration::from_secs(300));
 
 /// The timers of the items that have been tried. An item without a timer is due.
 pub(super) struct Retries<K> {
-    /// These are the first and the longest pause.
-    pauses: (Duration, Duration),
+    pauses: Backoff,
     timers: BTreeMap<K, Timer>,
 }
 
@@ -24,7 +24,7 @@ struct Timer {
 }
 
 impl<K: Ord> Retries<K> {
-    pub const fn new(pauses: (Duration, Duration)) -> Self {
+    pub const fn new(pauses: Backoff) -> Self {
         Self { pauses, timers: BTreeMap::new() }
     }
 
@@ -40,7 +40,7 @@ impl<K: Ord> Retries<K> {
     pub fn pause(&mut self, item: K, now: Instant, random: u8) {
         let timer = self.timers.entry(item).or_insert(Timer { due_at: now, attempts: 0 });
         timer.attempts = timer.attempts.saturating_add(1);
-        timer.due_at = now + backoff(self.pauses, timer.attempts, random);
+        timer.due_at = now + jittered(self.pauses.after(timer.attempts), random);
     }
 
     /// Makes an item due at once.

@@ -17,6 +17,7 @@ use loop_hub_consensus::{
 use loop_hub_gateway::CallError;
 use loop_net::{buckets::Buckets, io::Io};
 use loop_proto::{
+    backoff::Backoff,
     ids::EmailKey,
     overload::Resource,
     problems::{Action, Urgency},
@@ -60,8 +61,8 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const SETTLE: Duration = Duration::from_secs(3);
 /// One pass sends or gives up at most so many notices, so that digests get their turn.
 const NOTICES_PER_PASS: usize = 256;
-/// How long a mail server is left alone that cannot be reached: at first, and at most.
-const AWAY: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(300));
+/// A mail server that cannot be reached is left alone for so long.
+const AWAY: Backoff = Backoff::new(Duration::from_secs(2), Duration::from_secs(300));
 /// A mail server that takes a text and then says nothing has probably delivered it. So it gets the same mail only so often.
 const UNCONFIRMED_MAX: u32 = 3;
 /// Accounts whose mails are counted.
@@ -159,7 +160,6 @@ impl Mailer {
     /// Nothing is sent before [`Self::run`].
     pub(super) fn new(Mailing { config, links }: Mailing, parts: MailerParts) -> Arc<Self> {
         let MailerParts { raft, log, windows, io, shutdown } = parts;
-        links.set_level(log.read(HubState::level));
         let public_url = links.public_url().to_owned();
         Arc::new(Self {
             raft,
@@ -231,7 +231,6 @@ impl Mailer {
 
     /// Notes whether this hub leads, and forgets the timers of the mails that have left the outbox.
     fn follow_lead(&self, desk: &mut Desk) {
-        self.letters.links.set_level(self.log.read(HubState::level));
         if self.is_sender() {
             desk.leads_since.get_or_insert_with(Instant::now);
         } else {
@@ -370,13 +369,13 @@ impl Mailer {
         match Conversation::begin(&self.config.server, self.config.from.email.domain()).await {
             Ok(conversation) => {
                 self.health.lock().unreachable = None;
-                desk.away = AWAY.0;
+                desk.away = AWAY.first;
                 Some(conversation)
             }
             Err(why) => {
                 tracing::warn!(why, again_in_s = desk.away.as_secs(), "the mail server cannot be reached");
                 desk.next_try = Instant::now() + desk.away;
-                desk.away = (desk.away * 2).min(AWAY.1);
+                desk.away = AWAY.next(desk.away);
                 self.health.lock().unreachable = Some(why);
                 None
             }
@@ -544,7 +543,7 @@ impl Desk {
             plain: BTreeSet::new(),
             unconfirmed: BTreeMap::new(),
             next_try: now,
-            away: AWAY.0,
+            away: AWAY.first,
         }
     }
 

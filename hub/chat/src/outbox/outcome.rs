@@ -107,11 +107,8 @@ impl Outcome {
     }
 }
 
-/// The pause after so many failures in a row. It doubles from `first` to `longest`.
-///
-/// `random` shortens it by up to a quarter, so that what has failed together is not repeated together.
-pub(crate) fn backoff((first, longest): (Duration, Duration), failures: u32, random: u8) -> Duration {
-    let pause = first.saturating_mul(2u32.saturating_pow(failures.saturating_sub(1))).min(longest);
+/// Shortens a pause by up to a quarter, so that what has failed together is not repeated together.
+pub(crate) fn jittered(pause: Duration, random: u8) -> Duration {
     pause - pause * u32::from(random) / 1024
 }
 
@@ -186,10 +183,9 @@ mod tests {
     }
 
     #[test]
-    fn a_pause_doubles_up_to_its_limit_and_jitter_shortens_it() {
-        let range = (Duration::from_secs(2), Duration::from_secs(900));
-        for (failures, random, ms) in [(1, 0, 2000), (3, 0, 8000), (3, 128, 7000), (u32::MAX, 0, 900_000)] {
-            assert_eq!(backoff(range, failures, random).as_millis(), ms, "{failures} {random}");
+    fn jitter_shortens_a_pause_by_up_to_a_quarter() {
+        for (random, ms) in [(0, 8000), (128, 7000), (u8::MAX, 6007)] {
+            assert_eq!(jittered(Duration::from_secs(8), random).as_millis(), ms, "{random}");
         }
     }
 }

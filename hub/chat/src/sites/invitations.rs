@@ -77,7 +77,7 @@ impl NewOwner {
         if let Some(user) = confirmed {
             return Ok(Self::known(user));
         }
-        // An earlier hub would spend the invitation on a moderator's role.
+        // A hub of 1.0.0 would spend the invitation on a moderator's role.
         if cx.read(HubState::level) < level::SAFE_DEFAULTS {
             return Err(CallError::Upgrading.into());
         }

@@ -8,7 +8,7 @@ use std::{
 use loop_hub_gateway::SiteError;
 use loop_proto::{sites::Scope, v1};
 use loop_raft_store::machine::{
-    HubState, level,
+    HubState,
     sites::{Entry, Key, Kind, SiteRole, Value},
 };
 
@@ -101,16 +101,6 @@ impl Person {
         };
         let aliases = self.neighbours(state, scope).filter(|other| self.is_also(state, other));
         aliases.map(|other| other.user).filter(|user| *user != self.user && !is_former_self(*user)).collect()
-    }
-
-    /// A hub of an earlier release may finish a deletion, and knows no heirs in it. So it is told the guests who have nothing else here.
-    fn guests_for_old_hubs(&self, state: &HubState, scope: Scope) -> Vec<u32> {
-        if state.level() >= level::WITHDRAWALS {
-            return Vec::new();
-        }
-        let sites = state.sites();
-        let guests = sites.inherited(self.user).filter(|(site, ..)| *site == scope).map(|(.., guest)| guest);
-        guests.filter(|guest| sites.conversations_of(scope, *guest).next().is_none()).collect()
     }
 
     fn shown(&self) -> String {
@@ -245,11 +235,9 @@ pub(super) async fn delete_messages(cx: &Context<'_>, user: u32, also: &[u32]) -
     let (person, users, purge) = cx.read(|state| {
         let person = Person::find(cx, state, scope, user)?;
         let others = find_all(cx, state, scope, also)?;
-        let named = || others.iter().chain([&person]);
-        let users: BTreeSet<u32> = named().map(|one| one.user).collect();
-        let guests = named().flat_map(|one| one.guests_for_old_hubs(state, scope));
+        let users: BTreeSet<u32> = others.iter().chain([&person]).map(|one| one.user).collect();
         let purge = v1::Purge {
-            users: users.iter().copied().chain(guests).collect(),
+            users: users.iter().copied().collect(),
             before_message_id: u32::try_from(state.ids().message).unwrap_or(u32::MAX),
             through_record: state.newest(),
             at_s: cx.now.seconds(),

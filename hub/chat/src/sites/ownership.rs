@@ -9,7 +9,6 @@ use loop_proto::{ids::ForumKey, sites::Scope, v1};
 use loop_raft_store::machine::{
     Account, HubState, Mailbox,
     command::SITE_BATCH_MAX,
-    level,
     sites::{Destination, Entry, Key, Kind, Queue, SiteRole, Value},
 };
 
@@ -90,8 +89,7 @@ pub(super) async fn create(cx: &Context<'_>, asked: v1::CreateSite) -> Reply {
         keys: vec![new_key(cx)],
         secret: [cx.random(), cx.random()].concat().into(),
         desk: asked.desk,
-        support: (cx.read(HubState::level) >= level::OUTBOX)
-            .then(|| v1::SupportSettings { mail: true, ..Default::default() }),
+        support: Some(v1::SupportSettings { mail: true, ..Default::default() }),
         ..Default::default()
     };
     let scope = Scope::new_site(cx.random());
@@ -111,7 +109,7 @@ pub(super) async fn create(cx: &Context<'_>, asked: v1::CreateSite) -> Reply {
     site.owner = owner.user;
     let values = [Value::Site(Box::new(site))].into_iter().chain(record.map(Value::Confinement));
     let entries = values.map(|value| Entry::of(scope, value)).chain(owner.invitation(cx, scope));
-    cx.change_with_extras(scope, 0, entries, Vec::new(), first_extras(cx, owner.user)).await?;
+    cx.change_with_extras(scope, 0, entries, Vec::new(), Some(first_extras(cx, owner.user))).await?;
     Ok(owner.tell(cx, &scope.site_id(), shown(cx, scope, role)?))
 }
 
@@ -130,16 +128,11 @@ fn check_room(state: &HubState, scope: Scope, site: &v1::SiteRecord) -> Result<(
     )))
 }
 
-/// Returns the extras of a new site, unless the group cannot store any yet.
-fn first_extras(cx: &Context<'_>, owner: u32) -> Option<v1::SiteExtras> {
-    cx.read(|state| {
-        (state.level() >= level::SITE_EXTRAS).then(|| v1::SiteExtras {
-            theme: "page".to_owned(),
-            // Whoever has signed up at a hub with a mail server has got the link already.
-            awaits_welcome: !cx.calls.sends_mail() && needs_welcome(state, owner),
-            ..Default::default()
-        })
-    })
+/// Returns the extras of a new site.
+fn first_extras(cx: &Context<'_>, owner: u32) -> v1::SiteExtras {
+    // Whoever has signed up at a hub with a mail server has got the link already.
+    let awaits_welcome = !cx.calls.sends_mail() && cx.read(|state| needs_welcome(state, owner));
+    v1::SiteExtras { theme: "page".to_owned(), awaits_welcome, ..Default::default() }
 }
 
 /// Returns whether a user who gets a site is to be asked by mail to confirm their address. One such mail is enough for all their sites.
@@ -289,7 +282,7 @@ pub(super) async fn update(
     shown(cx, scope, cx.role)
 }
 
-/// Serves the released actions that change settings, which answer with the site.
+/// Serves the actions that change settings, which answer with the site.
 pub(super) async fn change_settings(
     cx: &Context<'_>,
     who: (SiteRole, &str),
@@ -467,7 +460,7 @@ pub(super) async fn set_policy(cx: &Context<'_>, policy: v1::SitePolicy) -> Repl
     let stored = if policy.is_default {
         v1::SitePolicy { enabled: policy.enabled, privacy_url, ..before }
     } else {
-        let closes_realtime = closes_realtime(&before, &policy, cx.read(HubState::level));
+        let closes_realtime = closes_realtime(&before, &policy);
         v1::SitePolicy { privacy_url, closes_realtime, ..policy }
     };
     cx.change(Scope::GROUP, 0, [Entry::of(Scope::GROUP, Value::Policy(stored))], Vec::new()).await?;
@@ -475,12 +468,8 @@ pub(super) async fn set_policy(cx: &Context<'_>, policy: v1::SitePolicy) -> Repl
 }
 
 /// Only the switch to sites-only closes Socket.IO, so a server that was sites-only under an earlier release keeps its clients.
-const fn closes_realtime(before: &v1::SitePolicy, asked: &v1::SitePolicy, level: u32) -> bool {
-    match (before.sites_only, asked.sites_only) {
-        (_, false) => false,
-        (false, true) => level >= level::CLOSED_REALTIME,
-        (true, true) => before.closes_realtime,
-    }
+const fn closes_realtime(before: &v1::SitePolicy, asked: &v1::SitePolicy) -> bool {
+    asked.sites_only && (!before.sites_only || before.closes_realtime)
 }
 
 #[cfg(test)]
@@ -493,14 +482,13 @@ mod tests {
         let sites_only = v1::SitePolicy { sites_only: true, ..open.clone() };
         let closed = v1::SitePolicy { closes_realtime: true, ..sites_only.clone() };
         let reopened = v1::SitePolicy { sites_only: false, ..closed.clone() };
-        for (case, before, asked, level, expected) in [
-            ("the switch", &open, &sites_only, level::KNOWN, true),
-            ("beside an earlier hub", &open, &closed, level::OUTBOX, false),
-            ("another change after an upgrade", &sites_only, &sites_only, level::KNOWN, false),
-            ("another change by an earlier hubctl", &closed, &sites_only, level::KNOWN, true),
-            ("the switch back", &closed, &reopened, level::KNOWN, false),
+        for (case, before, asked, expected) in [
+            ("the switch", &open, &sites_only, true),
+            ("another change after an upgrade", &sites_only, &sites_only, false),
+            ("another change that omits the flag", &closed, &sites_only, true),
+            ("the switch back", &closed, &reopened, false),
         ] {
-            assert_eq!(closes_realtime(before, asked, level), expected, "{case}");
+            assert_eq!(closes_realtime(before, asked), expected, "{case}");
         }
     }
 }

@@ -11,10 +11,7 @@ use loop_proto::{
     sites::Scope,
     v1::{self, site_request::Action},
 };
-use loop_raft_store::machine::{
-    HubState, level,
-    sites::{Key, Kind, SiteRole, Value},
-};
+use loop_raft_store::machine::sites::{Key, Kind, SiteRole, Value};
 use parking_lot::Mutex;
 use prost::Message as _;
 
@@ -80,10 +77,9 @@ pub(super) struct Once {
 }
 
 impl Once {
-    /// `None`: the action needs no receipt, the caller is nobody, or not all hubs know of receipts.
+    /// `None`: the action needs no receipt, or the caller is nobody.
     pub fn of(cx: &Context<'_>, key: IdempotencyKey, request: &v1::SiteRequest) -> Option<Self> {
-        let (answer, carrier) =
-            plan(request.action.as_ref()?).filter(|_| cx.read(HubState::level) >= level::PUSH)?;
+        let (answer, carrier) = plan(request.action.as_ref()?)?;
         let fingerprint = u128::from_be_bytes(key.derive("request", &request.encode_to_vec())) as u64;
         Some(Self { key, user: cx.user()?, fingerprint, answer, carrier })
     }

@@ -15,7 +15,7 @@ use loop_proto::{
     v1::{self, site_request::Action},
 };
 use loop_raft_store::machine::{
-    HubState, level,
+    HubState,
     sites::SiteRole::{Moderator, Owner},
 };
 use tokio::time::Instant;
@@ -69,9 +69,6 @@ impl Sites {
                 .clone()
                 .ok_or_else(|| SiteError::Invalid("action is missing".to_owned()))?;
             self.0.log.fresh(deadline).await.map_err(CallError::from)?;
-            if self.0.log.read(HubState::level) < level_of(&action) {
-                return Err(CallError::Upgrading.into());
-            }
             // At a desk, the routing may change the request's forum between two attempts.
             let keyed = key.map(|key| (key, call.request.clone()));
             let is_only_resumed = matches!(action, Action::ExportData(_) | Action::EraseSelf(_))
@@ -215,38 +212,6 @@ fn route(
     Ok(way)
 }
 
-/// The feature level that an action needs.
-const fn level_of(action: &Action) -> u32 {
-    match action {
-        Action::Status(_) => level::FIRST,
-        Action::EraseMessage(_) | Action::EraseImage(_) | Action::EraseUser(_) | Action::EraseSelf(_) => {
-            level::ERASURE
-        }
-        Action::ExportData(_) | Action::SetRetention(_) => level::ERASURE,
-        Action::ResumeWebhook(_) | Action::ResendFailed(_) | Action::DiscardFailed(_) => level::PUSH,
-        Action::SubscribePush(_) | Action::UnsubscribePush(_) | Action::TestPush(_) => level::PUSH,
-        Action::SetReplyTo(_) | Action::ShowPush(v1::ShowPush { prepare: true }) => level::PUSH,
-        Action::ChangeSettings(_) => level::OUTBOX,
-        Action::RemoveMember(_) => level::MEMBERSHIPS,
-        Action::LeaveAddress(v1::LeaveAddress { show: true, .. }) => level::HEIRS,
-        Action::CreateBot(_) | Action::RevokeBot(_) => level::BOTS,
-        Action::InviteModerator(_) => level::INVITATIONS,
-        Action::SetConfinement(_) | Action::EntrustPeer(_) => level::CONFINEMENT,
-        Action::SetTopics(_) | Action::SetSupport(_) | Action::CreateWebhook(_) | Action::LeaveAddress(_) => {
-            level::OUTBOX
-        }
-        Action::Create(v1::CreateSite { desk: true, .. }) => level::OUTBOX,
-        Action::Create(v1::CreateSite { confinement: Some(_), .. }) => level::CONFINEMENT,
-        Action::Configure(v1::SiteSettings { privacy_url, .. })
-        | Action::SetPolicy(v1::SitePolicy { privacy_url, .. })
-            if !privacy_url.is_empty() =>
-        {
-            level::CONFINEMENT
-        }
-        _ => level::SITES,
-    }
-}
-
 async fn dispatch(cx: &Context<'_>, action: Action) -> Reply {
     match action {
         Action::Status(_) => visitors::status(cx),
@@ -272,7 +237,7 @@ async fn dispatch(cx: &Context<'_>, action: Action) -> Reply {
             ownership::change_settings(cx, (Owner, "configure"), |stored| stored.rules = rules.clone()).await
         }
         Action::ChangeSettings(change) => {
-            let change = settings::of_released(&change);
+            let change = settings::of_change(&change);
             ownership::change_settings(cx, (Owner, "configure"), |stored| stored.merge(change.clone())).await
         }
         Action::AddModerator(account) => staff::add_moderator(cx, &account.email).await,

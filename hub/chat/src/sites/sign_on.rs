@@ -66,7 +66,7 @@ pub(super) async fn sign_in(cx: &Context<'_>, asked: &v1::SignIn) -> Reply {
             "the site's keys have just changed: sign in again".to_owned(),
         ));
     }
-    if let Some(user) = cx.read(|state| state.user_of(session).filter(|_| state.level() >= level::HEIRS)) {
+    if let Some(user) = cx.read(|state| state.user_of(session)) {
         keep_claims(cx, (key, user), &identity, &asked.language).await?;
         take_along(cx, scope, session).await?;
     }

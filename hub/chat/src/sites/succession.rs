@@ -15,7 +15,6 @@ use loop_proto::{
 use loop_raft_store::machine::{
     HubState,
     command::SITE_BATCH_MAX,
-    level,
     sites::{Destination, Entry, Key, Kind, Queue, SiteRole, Value},
 };
 use tokio::time::Instant;
@@ -126,7 +125,7 @@ fn change(state: &HubState, guest: Guest, heir: &Heir) -> Option<v1::ChangeSites
     let is_purged = sites
         .of_kind(site, Kind::Purge)
         .any(|job| matches!(&job.value, Value::Purge(purge) if purge.users.contains(&guest.user)));
-    if !can_inherit || is_purged || !sites.is_desk(site) || state.level() < level::HEIRS {
+    if !can_inherit || is_purged || !sites.is_desk(site) {
         return None;
     }
     let inherit = |conversation: &v1::Conversation| {

@@ -10,7 +10,7 @@ use loop_proto::{
     v1,
 };
 use loop_raft_store::machine::{
-    Exclusion, HubState, Principal, Readers, level,
+    Exclusion, HubState, Principal, Readers,
     sites::{Entry, Key, Kind, SiteRole, Value},
 };
 use tokio::time::Instant;
@@ -209,7 +209,7 @@ pub(super) async fn report(cx: &Context<'_>, asked: v1::ReportMessage) -> Reply 
 
 /// The user by whom a reporter's words are exported and erased. Somebody who has only read gets one now.
 async fn reporter(cx: &Context<'_>) -> Result<u32, SiteError> {
-    if cx.call.visitor.is_none() || cx.read(HubState::level) < level::INVENTORY {
+    if cx.call.visitor.is_none() {
         return Ok(0);
     }
     if cx.user().is_none() {

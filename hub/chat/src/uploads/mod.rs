@@ -24,7 +24,7 @@ use loop_proto::{
     uploads::{UNNAMED_PATH, UploadName, Variant},
     v1,
 };
-use loop_raft_store::machine::{HubState, level, uploads::UploadLimit};
+use loop_raft_store::machine::uploads::UploadLimit;
 use tokio::time::{Instant, timeout_at};
 
 use self::picture::Picture;
@@ -80,11 +80,6 @@ impl Uploads {
         number: u64,
         deadline: Instant,
     ) -> Result<String, UploadError> {
-        if self.log.read(HubState::level) < level::UPLOADS {
-            return Err(UploadError::refused(
-                "Pictures can be shared once all hubs of this server are upgraded.",
-            ));
-        }
         if self.log.is_short_of_disk() {
             return Err(CallError::DiskFull.into());
         }

@@ -8,7 +8,7 @@ use loop_proto::{
     v1::{self, Topic},
 };
 use loop_raft_store::machine::{
-    HubState, level,
+    HubState,
     sites::{Destination, Entry, Key, Kind, Queue, Sites, Value},
 };
 
@@ -118,7 +118,6 @@ impl Results {
                 logged_max = 0;
             }
             Destination::Push(_) => logged_max = 1,
-            _ if state.level() < level::PUSH => {}
             _ => store = self.keep_failed(state, now, sends_mail),
         }
         self.done.append(&mut self.failed);
@@ -212,6 +211,8 @@ pub(super) mod tests {
     use loop_proto::{ids::EmailKey, v1::command::Body};
     use loop_raft_store::machine::{Bounds, apply_command};
 
+    use loop_raft_store::machine::level;
+
     use super::*;
 
     pub const SITE: Scope = Scope([b'1'; 16]);
@@ -225,12 +226,12 @@ pub(super) mod tests {
     }
 
     impl Group {
-        pub fn at(level: u32) -> Self {
+        pub fn new() -> Self {
             let mut group =
                 Self { state: HubState::new(Bounds::default()), now_s: 1_790_000_000, commands: 0 };
             let (session_id, email, password) = ("aaa".into(), "ann@example.org".to_owned(), "hash".into());
             let account = EmailKey::of(&email).0.to_vec().into();
-            group.apply(Body::RaiseLevel(v1::RaiseLevel { level }));
+            group.apply(Body::RaiseLevel(v1::RaiseLevel { level: level::KNOWN }));
             group.apply(Body::LogIn(v1::LogIn {
                 session_id,
                 email,
@@ -304,9 +305,7 @@ pub(super) mod tests {
 
     #[test]
     fn failed_events_are_kept_up_to_a_limit_and_the_owner_hears_of_each_new_series() {
-        assert_eq!(Group::at(level::PUSH - 1).fail(), [0, 0, 0]);
-
-        let mut group = Group::at(level::PUSH);
+        let mut group = Group::new();
         assert_eq!([group.fail(), group.fail()], [[0, 1, 1], [0, 2, 1]]);
         group.now_s += DAY_S;
         assert_eq!(group.fail(), [0, 3, 2]);
@@ -324,7 +323,7 @@ pub(super) mod tests {
 
     #[test]
     fn the_owner_hears_once_of_each_outage_and_not_of_one_bad_event() {
-        let mut group = Group::at(level::PUSH);
+        let mut group = Group::new();
         let alerts = Queue { site: SITE, to: Destination::Alert(1) };
         for outages in 0..2 {
             let bad = group.queue(Destination::Webhook(1), Topic::Private);

@@ -135,10 +135,7 @@ fn has_status(outcome: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use loop_proto::v1::{self, Topic};
-    use loop_raft_store::machine::{
-        level,
-        sites::{Entry, Value},
-    };
+    use loop_raft_store::machine::sites::{Entry, Value};
 
     use super::*;
     use crate::webhooks::deliveries::tests::{Group, SITE};
@@ -156,7 +153,7 @@ mod tests {
             ("push.apple.com:81",  "hub.example", "no answer", 900, None),
             ("push.example",       "localhost",   "no answer", 900, None),
         ] {
-            let mut group = Group::at(level::KNOWN);
+            let mut group = Group::new();
             let mut health = DeliveryHealth::default();
             let mut ask = |group: &Group, at| health.outcome(group.state.sites(), &format!("https://{hub}"), group.now_s, at).err().map(|failure| format!("{failure:?}"));
             let now = Instant::now();
@@ -177,7 +174,7 @@ mod tests {
 
     #[test]
     fn a_webhook_that_fails_is_reported_unless_another_one_has_worked_since() {
-        let mut group = Group::at(level::KNOWN);
+        let mut group = Group::new();
         let webhooks = [1, 2].map(|id| v1::Webhook { id, ..Default::default() }).into();
         let record = v1::SiteRecord { webhooks, ..group.state.sites().site(SITE).unwrap().clone() };
         group.change(&[Entry::of(SITE, Value::Site(Box::new(record)))], &[]);

@@ -5,13 +5,13 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
+use loop_proto::backoff::Backoff;
 use loop_raft_store::machine::sites::Key;
 use tokio::time::Instant;
 
-use crate::outbox::{Cause, backoff};
+use crate::outbox::{Cause, jittered};
 
-/// The first pause after a failure, and the longest.
-const BACKOFF: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(15 * 60));
+const BACKOFF: Backoff = Backoff::new(Duration::from_secs(2), Duration::from_secs(15 * 60));
 /// A mistaken `Retry-After` must not outlast the events.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(3600);
 
@@ -35,7 +35,7 @@ impl Pause {
 
     fn extend(&mut self, from: Instant, random: u8) {
         self.failures = self.failures.saturating_add(1);
-        self.until = Some(from + backoff(BACKOFF, self.failures, random));
+        self.until = Some(from + jittered(BACKOFF.after(self.failures), random));
     }
 }
 

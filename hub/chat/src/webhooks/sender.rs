@@ -14,7 +14,7 @@ use loop_proto::{
     v1::{self, Topic, command::Body},
 };
 use loop_raft_store::machine::{
-    HubState, level,
+    HubState,
     sites::{Destination, Entry, Key, Queue, SiteRole, Sites, Value},
 };
 use metrics::counter;
@@ -323,17 +323,14 @@ impl Sender {
             Outcome::Gone => "gone",
         });
 
-        // While earlier hubs are in the group, no event can be kept as failed, and no webhook switched off.
-        let can_keep = log.read(HubState::level) >= level::PUSH;
-        results.is_gone = outcome == Outcome::Gone && can_keep;
+        results.is_gone = outcome == Outcome::Gone;
         match outcome {
             Outcome::Delivered => {
                 cursor.schedule.delivered();
                 Step::Done
             }
             _ if is_test(entry) && !to.is_retired() => Step::Done,
-            Outcome::Refused | Outcome::Gone if can_keep => Step::Failed,
-            Outcome::Refused | Outcome::Gone => Step::NotNow(Failure { cause: Cause::Unclear, retry_after }),
+            Outcome::Refused | Outcome::Gone => Step::Failed,
             Outcome::NotNow(cause) => Step::NotNow(Failure { cause, retry_after }),
         }
     }
@@ -434,7 +431,7 @@ mod tests {
 
     #[test]
     fn an_event_is_given_up_three_days_after_it_was_last_queued() {
-        let group = Group::at(level::KNOWN);
+        let group = Group::new();
         for (is_off, age_days, resent_days_ago, expected) in [
             (false, 2, None, "sent"),
             (false, 4, None, "failed"),
@@ -459,7 +456,7 @@ mod tests {
 
     #[test]
     fn a_device_gets_each_question_and_only_the_newest_public_message() {
-        let (mut group, to) = (Group::at(level::KNOWN), Destination::Push(2));
+        let (mut group, to) = (Group::new(), Destination::Push(2));
         let mut events = Vec::from(
             [Topic::Public, Topic::Private, Topic::Private, Topic::Public]
                 .map(|topic| group.queue(to, topic)),

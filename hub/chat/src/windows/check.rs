@@ -265,7 +265,7 @@ fn check_newest(asked: Asked, before: Option<Position>, reply: &v1::RowsReply) -
     Ok(())
 }
 
-/// An older peer does not know this question: it sends the newest messages, with the forum's row, and another one is asked.
+/// Checks a page of the messages above an id, which has nothing else.
 fn check_above(asked: Asked, after: u32, reply: &v1::RowsReply) -> Result<(), &'static str> {
     if reply.forum.is_some() || !reply.subscriptions.is_empty() {
         return Err("the newest rows, where messages were asked for by id");
@@ -376,7 +376,6 @@ mod tests {
             reply(vec![v1::MessageStored { forum_id: 8, ..message(6) }]),
             reply(vec![v1::MessageStored { active: false, ..message(6) }]),
             v1::RowsReply { as_of: 9, ..reply(vec![message(6)]) },
-            // What an older peer sends, where there is but one message.
             v1::RowsReply { forum, ..reply(vec![message(6)]) },
         ];
         for (number, reply) in refused.into_iter().enumerate() {

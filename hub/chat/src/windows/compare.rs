@@ -329,7 +329,7 @@ mod tests {
             page.messages.iter_mut().filter(|row| row.id % 2 == 0).for_each(|row| row.text = "tea".into());
             page
         };
-        // An older peer sends everything, and whoever has looked at enough the last that it has looked at.
+        // A peer may send everything, and whoever has looked at enough the last that it has looked at.
         let (all, found) = (with_tea(&[9, 8, 7, 6, 5, 4], false), with_tea(&[8, 6, 4, 3], false));
         assert!(search(&all, &found).is_none() && search(&found, &all).is_none());
         assert_eq!(search(&with_tea(&[8, 4, 3], false), &all).lacks, [6]);

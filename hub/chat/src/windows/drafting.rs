@@ -14,7 +14,6 @@ use tokio::time::{Instant, timeout_at};
 
 use super::{
     LOADED_WITHIN, Windows, check,
-    need::{LOADED_MESSAGES, Need},
     slot::{Installed, Loading, SharedSlot, in_background},
     view::Position,
 };
@@ -66,15 +65,6 @@ impl Windows {
         let volunteer = sender.filter(|peer| !self.cache.state.read(|state| state.is_trusted(*peer)));
         let Some((opinions, volunteer)) = self.opinions.as_ref().zip(volunteer) else { return false };
         opinions.lets_write(forum, user, volunteer).await.is_some()
-    }
-
-    /// Loads the forum's window and its older names. Both go on after the deadline, for the next writer.
-    pub async fn prepare_drafts(self: &Arc<Self>, forum: ForumId, deadline: Instant) {
-        let Ok(slot) = self.ready(forum, &Need::of(LOADED_MESSAGES), deadline).await else { return };
-        if let Some(loading) = self.loading_all_names(forum, &slot) {
-            // Without them, a peer executes the write.
-            let _ = timeout_at(deadline, loading).await;
-        }
     }
 
     /// The load of all older names that is under way, or a new one. `None`: the window has them, or loads them singly.

@@ -40,7 +40,11 @@ pub(super) fn with_forum(more: impl IntoIterator<Item = Body>) -> HubState {
 }
 
 pub(super) fn with_forum_at(level: u32, more: impl IntoIterator<Item = Body>) -> HubState {
-    let mut state = HubState::new(Bounds::STANDARD);
+    with_forum_within(Bounds::STANDARD, level, more)
+}
+
+fn with_forum_within(bounds: Bounds, level: u32, more: impl IntoIterator<Item = Body>) -> HubState {
+    let mut state = HubState::new(bounds);
     let first = [
         Body::RaiseLevel(v1::RaiseLevel { level }),
         Body::RegisterPeer(v1::RegisterPeer { secret_hash: vec![1; 32].into(), ..Default::default() }),
@@ -56,10 +60,10 @@ pub(super) fn with_forum_at(level: u32, more: impl IntoIterator<Item = Body>) ->
 
 /// What the hubs know of it when so many were written.
 fn known(count: u32) -> KnownMessages {
-    known_at(level::KNOWN, count)
+    known_within(Bounds::STANDARD, count)
 }
 
-fn known_at(level: u32, count: u32) -> KnownMessages {
+fn known_within(bounds: Bounds, count: u32) -> KnownMessages {
     let (message_first, message_last) = (FIRST, FIRST + count);
     let apart = v1::SetIdsApart { message_first, message_last, ..Default::default() };
     let stored = (0..count).step_by(500).map(|first| {
@@ -67,7 +71,7 @@ fn known_at(level: u32, count: u32) -> KnownMessages {
         let rows = messages.map(|row| v1::Fact { kind: Some(Kind::MessageStored(row)) }).collect();
         Body::StoreRows(v1::StoreRows { forum_id: FORUM, rows, newest_record: 0 })
     });
-    let state = with_forum_at(level, [Body::SetIdsApart(apart)].into_iter().chain(stored));
+    let state = with_forum_within(bounds, level::KNOWN, [Body::SetIdsApart(apart)].into_iter().chain(stored));
     state.known_messages(ForumId::new(FORUM).unwrap()).unwrap()
 }
 
@@ -121,10 +125,10 @@ fn two_who_leave_a_known_message_out_of_a_search_do_not_outvote_who_has_it() {
     assert!(!is_borne_out(which, false, &known, &inventing, &honest));
 }
 
-/// As it was written before hubs kept what they know of old messages.
+/// The hubs have given up the oldest fingerprints for lack of room.
 #[test]
 fn two_who_change_a_known_message_do_not_outvote_who_has_it_where_hubs_do_not_know_the_whole_page() {
-    let known = known_at(level::BY_TOKEN, 6_000);
+    let known = known_within(Bounds { fingerprints_max: 5_000, ..Bounds::STANDARD }, 6_000);
     let first = known.messages().next().unwrap().id - FIRST;
     let all = || (first - 3..first + 3).rev().map(message).collect::<Vec<_>>();
     let which = Which::Newest(Some((103 + u64::from(first), FIRST + first + 3)));

@@ -152,7 +152,7 @@ impl Windows {
         *slot.sent_by.lock() = Some(peer);
         slot.is_doubtful.store(!page.is_verified, Ordering::Relaxed);
         let installed = slot.install(window_of(page, need.name.as_deref()));
-        // Peers of earlier releases send no names with a page.
+        // A peer whose backend cannot list names sends none with a page.
         if reads_ahead {
             drop(self.loading_all_names(forum, slot));
         }

@@ -47,8 +47,8 @@ fn soon() -> Instant {
 }
 
 impl Hub {
-    /// A peer that `is_old` ignores what is asked for together with a page.
-    fn new(bytes: usize, is_old: bool) -> Self {
+    /// A peer that `omits_names` sends none together with a page.
+    fn new(bytes: usize, omits_names: bool) -> Self {
         let (mesh, asked) = (lone_mesh(), Arc::<Mutex<Vec<u32>>>::default());
         let capabilities =
             [v1::Capability::SearchIndex, v1::Capability::DraftedWrites].map(Into::into).to_vec();
@@ -71,8 +71,8 @@ impl Hub {
                 Some(v1::RowsReply {
                     forum: Some(v1::ForumStored { id: rows.forum_id, ..Default::default() }),
                     messages: ids.map(|id| message(rows.forum_id, id)).collect(),
-                    has_all_names: rows.all_holders && !is_old,
-                    has_asked_name: !rows.all_holders && rows.holders_of.is_some() && !is_old,
+                    has_all_names: rows.all_holders && !omits_names,
+                    has_asked_name: !rows.all_holders && rows.holders_of.is_some() && !omits_names,
                     ..reply
                 })
             },
@@ -162,15 +162,15 @@ async fn spare_rows_are_left_out_while_all_messages_are_public() {
 }
 
 #[tokio::test]
-async fn an_old_peer_is_asked_for_the_name_in_a_second_question() {
+async fn a_name_that_does_not_come_with_the_page_is_asked_for_in_a_second_question() {
     let hub = Hub::new(0, true);
     assert_eq!((hub.post(0).await, hub.questions()), (vec![Some(1)], vec![1, 0]));
 }
 
 #[tokio::test]
 async fn with_room_a_forum_of_volunteers_is_loaded_so_far_that_they_may_leave() {
-    for (is_old, questions) in [(false, vec![200]), (true, vec![200, 0])] {
-        let hub = Hub::new(16 << 20, is_old);
+    for (omits_names, questions) in [(false, vec![200]), (true, vec![200, 0])] {
+        let hub = Hub::new(16 << 20, omits_names);
         hub.list(0, 25).await;
         hub.list(0, 199).await;
         assert_eq!((hub.post(0).await, hub.questions()), (vec![Some(1)], questions));

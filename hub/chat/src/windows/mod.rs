@@ -26,7 +26,6 @@ mod opinions;
 #[cfg(test)]
 mod private_rows;
 mod question;
-mod released;
 mod slot;
 mod subscribers;
 mod table;
@@ -57,7 +56,7 @@ use loop_proto::{
     ids::{ForumId, PeerId},
     v1::{self, rows_request::Kind},
 };
-use loop_raft_store::machine::{Forum, HubState};
+use loop_raft_store::machine::HubState;
 use lru::LruCache;
 use parking_lot::Mutex;
 use tokio::{sync::Semaphore, time::Instant};
@@ -282,7 +281,7 @@ impl Windows {
         Ok(())
     }
 
-    /// What a replica finds below a place: one of `only`, if it names peers. Otherwise those with an index are asked first.
+    /// What a replica finds below a place: one of `only`, if it names peers.
     ///
     /// The words reach an untrusted peer only if no peers are named, and everybody may read the forum.
     async fn found_by(
@@ -297,37 +296,20 @@ impl Windows {
         let is_open = |state: &HubState| state.forum(forum).is_some_and(|forum| state.is_open_to_all(forum));
         let is_public =
             only.is_none() && (self.cache.state.read(is_open) || *sought == Sought::encrypted_rows());
-        let ask = async |sought: &Sought, only: Option<&[PeerId]>| {
-            let question = |state: &HubState| {
-                let question = Question::new(state, forum, which, FOUND_MESSAGES)?.about(sought);
-                Some(if is_public { question } else { question.confidential(state) })
-            };
-            // If these are slow, time is left to ask the others.
-            let share = Instant::now() + deadline.saturating_duration_since(Instant::now()) / 3;
-            Ok(self.ask(question, only, if only.is_some() { share } else { deadline }).await?.1)
+        let question = |state: &HubState| {
+            let question = Question::new(state, forum, which, FOUND_MESSAGES)?.about(sought);
+            Some(if is_public { question } else { question.confidential(state) })
         };
-        if only.is_some() {
-            return ask(sought, only).await;
-        }
-        let serving: Vec<_> =
-            self.cache.state.read(|state| state.forum(forum).into_iter().flat_map(Forum::serving).collect());
-        let present = self.rows.capable(serving, v1::Capability::NormalizedSearch);
-        let (count, indexed) = (present.len(), self.indexed(present));
-        if (1..count).contains(&indexed.len())
-            && let Ok(page) = ask(sought, Some(&indexed)).await
-        {
-            return Ok(page);
-        }
-        // Where only older peers have the forum, they find what is written as it was typed.
-        match (ask(sought, None).await, sought.without_normalizing()) {
-            (Err(CallError::NoPeer), Some(as_typed)) => ask(&as_typed, None).await,
-            (found, _) => found,
-        }
+        // If the named peers are slow, time is left to ask the others.
+        let share = Instant::now() + deadline.saturating_duration_since(Instant::now()) / 3;
+        let (_, page) = self.ask(question, only, if only.is_some() { share } else { deadline }).await?;
+        Ok(page)
     }
 
-    /// Those of these peers that are connected and have a search index.
-    pub(crate) fn indexed(&self, peers: Vec<PeerId>) -> Vec<PeerId> {
-        self.rows.capable(peers, v1::Capability::SearchIndex)
+    /// Returns those of these peers whose search index can be asked now, because they are connected.
+    pub(crate) fn indexed(&self, mut peers: Vec<PeerId>) -> Vec<PeerId> {
+        peers.retain(|peer| self.rows.is_any_connected(&[*peer]));
+        peers
     }
 
     /// Where a message stands. Of one that is gone, where it would stand if it were as new as the next one that was begun; `None`: it

@@ -126,7 +126,8 @@ async fn a_volunteer_gives_no_second_opinion_on_a_confidential_question() {
 const SHARED: u32 = FORUM + 1;
 
 /// At this level, the state has no list of subscribers yet.
-const OLD: u32 = level::SUBSCRIBERS - 1;
+const OLD: u32 = 29;
+/// At this level, messages get no fingerprints yet.
 const BEFORE_FINGERPRINTS: u32 = 8;
 
 fn with_shared_forum(level: u32, more: Vec<Body>) -> HubState {

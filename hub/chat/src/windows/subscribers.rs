@@ -16,7 +16,7 @@ use loop_proto::{
     sites::Scope,
     v1::{self, ForumAccess},
 };
-use loop_raft_store::machine::{Forum, HubState, level, overrule_forum_row, sites::SiteRole};
+use loop_raft_store::machine::{Forum, HubState, overrule_forum_row, sites::SiteRole};
 use tokio::time::Instant;
 
 use super::{
@@ -104,8 +104,7 @@ impl Windows {
             }
             match forum.access.known_read_only() {
                 Some(read_only) => set_read_only(page, read_only),
-                // Below this level, the state vouches for no forum at all.
-                None => unconfirmed.is_reopened = state.level() >= level::REFUSALS && page.lets_write(None),
+                None => unconfirmed.is_reopened = page.lets_write(None),
             }
             unconfirmed
         });

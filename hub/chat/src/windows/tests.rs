@@ -210,12 +210,14 @@ async fn whichever_way_one_address_asks_for_older_messages_others_get_theirs() {
     let (forum, place) = (ForumId::new(liars::FORUM).unwrap(), (100, 7));
     let [eve, ann] = [1, 2].map(|last| IpAddr::from([192, 0, 2, last]));
     let render = |_: &HubView<'_>| Err::<(), _>(Missing::OlderThan(place));
+    let grant = crate::access::Grant::of_hub(forum);
+    let first_page = async |from, walk: Walk<'_>| walk.for_client(from, soon()).next().await.is_ok();
     let many = || 0..LONG_ANSWERS_MAX;
     let all = join4(
         join_all(many().map(|_| windows.read_for(eve, Some(forum), soon(), render))),
-        join_all(many().map(|_| windows.messages_below(eve, forum, place, soon()))),
-        join_all(many().map(|_| windows.messages_above(eve, forum, 7, soon()))),
-        windows.messages_below(ann, forum, place, soon()),
+        join_all(many().map(|_| first_page(eve, Walk::down(&windows, grant, place)))),
+        join_all(many().map(|_| first_page(eve, Walk::up(&windows, grant, 7)))),
+        first_page(ann, Walk::down(&windows, grant, place)),
     );
     assert!(timeout(Duration::from_millis(500), all).await.is_err(), "they wait");
     assert_eq!(asked.load(Ordering::Relaxed), OF_ONE_ADDRESS_MAX + 1);

@@ -27,8 +27,8 @@ const SLOW_AFTER: Duration = Duration::from_millis(500);
 /// No message holds its window for longer, so that a hub that hangs does not stop the sender's messages to others.
 const HOLDS_WINDOW_FOR: Duration = Duration::from_secs(1);
 
-/// Ids begin above this. Hubs of release 0.3.0 count from 1, and expect only one receipt for a message.
-pub const IDS_ABOVE: u64 = 1 << 62;
+/// Ids begin above this. A hub of 1.0.0 would send only one receipt for a message with a lower id.
+const IDS_ABOVE: u64 = 1 << 62;
 
 /// How long a message may wait for a silent hub or keep a callback waiting. Callbacks are promised within ten seconds.
 const ANSWER_WITHIN: Duration = Duration::from_secs(9);
@@ -215,14 +215,6 @@ impl<T: Clone> Ledger<T> {
     /// Notes what has become of a message at a hub. A first `None` means that the recipient is slow, and a second that the hub has given up.
     pub fn hub_reports(&mut self, hub: u64, id: u64, fate: Option<Fate>) {
         self.report(id, Leg::Hub(hub), fate);
-    }
-
-    /// The first hub that has yet to report on a message.
-    pub fn awaited_hub(&self, id: u64) -> Option<u64> {
-        self.entries.get(&id)?.legs.iter().find_map(|(leg, _)| match leg {
-            Leg::Hub(hub) => Some(*hub),
-            Leg::Client(_) | Leg::Copy(_) => None,
-        })
     }
 
     /// The link to a hub is broken, so no report will come for what was sent over it.

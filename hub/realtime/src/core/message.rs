@@ -31,27 +31,7 @@ pub struct Message {
 /// How deep its fields may nest: readers that call themselves for each level must not run out of stack.
 pub(super) const DEPTH_MAX: usize = 32;
 
-/// Why a message was not taken.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Refused {
-    /// It is no object with two names.
-    Malformed,
-    /// It is longer than [`MESSAGE_BYTES_MAX`].
-    TooLong,
-}
-
-impl From<Rejection> for Refused {
-    fn from(rejection: Rejection) -> Self {
-        if rejection == Rejection::MessageTooLong { Self::TooLong } else { Self::Malformed }
-    }
-}
-
 impl Message {
-    /// Like [`Self::parse`], with a coarser error.
-    pub fn read(json: &str) -> Result<Self, Refused> {
-        Ok(Self::parse(json)?)
-    }
-
     /// Reads what a client has sent.
     pub fn parse(json: &str) -> Result<Self, Rejection> {
         Self::parse_within(json, MESSAGE_BYTES_MAX, FIELDS_MAX)
@@ -187,7 +167,7 @@ mod tests {
 
     #[test]
     fn all_fields_are_carried_through_in_their_order_and_only_forwarded_changes() {
-        let message = Message::read(BY_HAND).unwrap();
+        let message = Message::parse(BY_HAND).unwrap();
         assert_eq!((message.from.as_str(), message.to.as_str(), message.forwarded), ("Anna", "Billy", false));
         assert_eq!(message.text(), "naïve");
         let ascii = BY_HAND.replace('ï', "\\u00ef");
@@ -197,7 +177,7 @@ mod tests {
             forwarded,
             r#"{"to":"Billy","text":"naïve","n":1.50,"from":"Anna","more":{"b":1,"a":[2]},"forwarded":true}"#
         );
-        assert!(Message::read(&forwarded).unwrap().forwarded);
+        assert!(Message::parse(&forwarded).unwrap().forwarded);
     }
 
     #[test]
@@ -212,20 +192,20 @@ mod tests {
             ("{}", true),
         ] {
             let json = format!("{{\"from\":1,\"to\":2,\"forwarded\":{json}}}");
-            assert_eq!(Message::read(&json).unwrap().forwarded, forwarded, "{json}");
+            assert_eq!(Message::parse(&json).unwrap().forwarded, forwarded, "{json}");
         }
-        assert!(!Message::read("{\"from\":1,\"to\":2}").unwrap().forwarded);
+        assert!(!Message::parse("{\"from\":1,\"to\":2}").unwrap().forwarded);
     }
 
     #[test]
     fn what_is_no_message_is_refused() {
         let long = format!("{{\"from\":1,\"to\":2,\"text\":\"{}\"}}", "x".repeat(MESSAGE_BYTES_MAX));
-        assert_eq!(Message::read(&long).unwrap_err(), Refused::TooLong);
+        assert_eq!(Message::parse(&long).unwrap_err(), Rejection::MessageTooLong);
         let nested =
             |depth| format!("{{\"from\":1,\"to\":2,\"x\":{}{}}}", "[".repeat(depth), "]".repeat(depth));
-        assert!(Message::read(&nested(DEPTH_MAX - 1)).is_ok());
-        assert_eq!(Message::read(&nested(DEPTH_MAX)).unwrap_err(), Refused::Malformed);
-        assert!(Message::read("{\"from\":1,\"to\":2,\"\\\"[\":\"[[[\\\\\"}").is_ok());
+        assert!(Message::parse(&nested(DEPTH_MAX - 1)).is_ok());
+        assert_eq!(Message::parse(&nested(DEPTH_MAX)).unwrap_err(), Rejection::TooDeep);
+        assert!(Message::parse("{\"from\":1,\"to\":2,\"\\\"[\":\"[[[\\\\\"}").is_ok());
         let many: String = (0..=FIELDS_MAX).map(|n| format!(",\"f{n}\":0")).collect();
         let many = format!("{{\"from\":1,\"to\":2{many}}}");
         for json in [
@@ -238,14 +218,14 @@ mod tests {
             "{\"from\":{},\"to\":1}",
             &many,
         ] {
-            assert_eq!(Message::read(json).unwrap_err(), Refused::Malformed, "{json}");
+            assert_ne!(Message::parse(json).unwrap_err(), Rejection::MessageTooLong, "{json}");
         }
     }
 
     proptest::proptest! {
         #[test]
         fn any_text_is_read_or_refused(text: String) {
-            let _ = Message::read(&text);
+            let _ = Message::parse(&text);
         }
     }
 }

@@ -15,7 +15,7 @@ use super::{
     users::Users,
 };
 
-/// The namespace in which clients sign on. An older hub refuses it, and so never takes them for open clients.
+/// The namespace in which clients sign on.
 pub const NAMESPACE: &str = "/site";
 
 const SITE_ID_BYTES: usize = 16;

@@ -20,9 +20,6 @@ pub(crate) const HOLDING_BYTES: usize = 256;
 /// Answers to a client's own events may fill its queue up to this. When a recipient leaves, thousands of errors can be due at once.
 pub(crate) const WITH_RESERVE_BYTES_MAX: usize = 4 * EACH_BYTES_MAX;
 
-/// No more messages of others than this ever wait for one client.
-pub const EACH_MAX: usize = EACH_BYTES_MAX / HOLDING_BYTES;
-
 /// Bytes that may wait for all clients.
 pub const ALL_BYTES_MAX: usize = 64 << 20;
 
@@ -64,19 +61,8 @@ fn cost(packet: &Bytes) -> usize {
 }
 
 impl Unread {
-    /// A client is to be sent this packet, which must be nobody else's. `false`: too much waits for it already.
-    pub fn add(&mut self, to: ConnectionId, packet: Bytes, now: Duration) -> bool {
-        self.add_within(to, packet, now, EACH_BYTES_MAX)
-    }
-
-    /// The same with another limit, in bytes.
-    pub(crate) fn add_within(
-        &mut self,
-        to: ConnectionId,
-        packet: Bytes,
-        now: Duration,
-        limit: usize,
-    ) -> bool {
+    /// Notes a packet for a client, which must be nobody else's. Returns `false` if more than `limit` bytes would wait for that client.
+    pub fn add(&mut self, to: ConnectionId, packet: Bytes, now: Duration, limit: usize) -> bool {
         let waiting = self.waiting.entry(to).or_default();
         self.bytes -= waiting.forget_read();
         let cost = cost(&packet);
@@ -159,7 +145,7 @@ mod tests {
     /// Sends a packet that costs so many bytes; who reads it drops it.
     fn send(unread: &mut Unread, to: u64, bytes: usize, at: u64) -> Option<Bytes> {
         let packet = Bytes::from(vec![0; bytes - HOLDING_BYTES]);
-        unread.add(ConnectionId(to), packet.clone(), AT(at)).then_some(packet)
+        unread.add(ConnectionId(to), packet.clone(), AT(at), EACH_BYTES_MAX).then_some(packet)
     }
 
     #[test]

@@ -7,7 +7,7 @@ fn name(text: &str) -> UserName {
 }
 
 fn message(from: &str, to: &str, forwarded: bool) -> Message {
-    Message::read(&format!("{{\"from\":\"{from}\",\"to\":\"{to}\",\"forwarded\":{forwarded}}}")).unwrap()
+    Message::parse(&format!("{{\"from\":\"{from}\",\"to\":\"{to}\",\"forwarded\":{forwarded}}}")).unwrap()
 }
 
 fn list(users: &Users) -> Vec<String> {
@@ -216,7 +216,7 @@ impl World {
         }
         let json = message.forwarded_json();
         for other in hubs {
-            let forwarded = Message::read(&json).unwrap();
+            let forwarded = Message::parse(&json).unwrap();
             self.wires.entry((hub, other as usize)).or_default().push((number, forwarded));
         }
     }

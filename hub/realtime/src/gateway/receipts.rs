@@ -5,7 +5,7 @@ use loop_proto::v1;
 use super::{Realtime, State};
 use crate::{
     core::{
-        ledger::{IDS_ABOVE, Notice},
+        ledger::Notice,
         packet::event_in,
         receipt::{Asker, Fate, Refusal, callback_packet},
         unread::WITH_RESERVE_BYTES_MAX,
@@ -40,14 +40,10 @@ impl Realtime {
             Notice::Ended(ReplyTo::Server { connection, from, to }, fate) => {
                 self.bounce(state, connection, [&from, &to], &fate.refusal()?);
             }
-            Notice::Delayed(ReplyTo::Hub(receipts, id)) if id > IDS_ABOVE => {
-                send_receipt(&receipts, id, None)
-            }
+            Notice::Delayed(ReplyTo::Hub(receipts, id)) => send_receipt(&receipts, id, None),
             Notice::Ended(ReplyTo::Hub(receipts, id), Fate::Unconfirmed) => {
                 // One empty receipt says only that the recipient is slow.
-                if id > IDS_ABOVE {
-                    send_receipt(&receipts, id, None);
-                }
+                send_receipt(&receipts, id, None);
                 send_receipt(&receipts, id, None);
             }
             Notice::Ended(ReplyTo::Hub(receipts, id), fate) => {

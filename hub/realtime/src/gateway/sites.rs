@@ -1,5 +1,5 @@
 //! Clients inside a site. Their people are kept apart from the open ones, and hubs tell them to one another in messages of their own. So
-//! no open client, older hub or server of the original can see or name them.
+//! no open client or server of the original can see or name them.
 
 use std::{
     collections::BTreeSet,

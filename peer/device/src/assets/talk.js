@@ -78,12 +78,11 @@ export function talk(refresh) {
 
   /**
    * Lists the other members, each with what keeps messages from them, and offers the colleagues who can be added.
-   * @param {{ id: string, name: string, older: string[], refusing: string[] }} room
+   * @param {{ id: string, name: string, refusing: string[] }} room
    * @param {string[]} others
    */
   function listMembers(room, others) {
-    const note = (id) => (room.older.includes(id) ? 'Has an older loop-device, which gives messages to removed members and none to added ones.'
-      : room.refusing.includes(id) ? 'Does not take you for a member: it has not heard of you yet, needs an update, or must add you again.' : '');
+    const note = (id) => (room.refusing.includes(id) ? 'Does not take you for a member: it has not heard of you yet, needs an update, or must add you again.' : '');
     const remove = (id) => confirm(`Remove ${name(id)} from “${room.name}”? They keep what they have read.`)
       && act('DELETE', `rooms/${room.id}/members/${id}`);
     replace(members, others.map((id) => h('li', {},
@@ -110,7 +109,7 @@ export function talk(refresh) {
       facts.textContent += `. Until you answer or press Keep, at most ${room.most} messages are stored here, and the conversation is deleted`
         + ' when many others begin conversations with you.';
     }
-    const apart = [...room.older, ...room.refusing];
+    const apart = room.refusing;
     if (apart.length && !over && !room.of_two) facts.textContent += `. See Members about ${apart.map(name).join(', ')}.`;
     write.hidden = over;
     roster.hidden = over || room.of_two;
@@ -126,7 +125,7 @@ export function talk(refresh) {
     replace(orders, over ? [room.can_reopen && reopen] : [room.most ? keep : null, ...(room.of_two ? [] : ofRoom)]);
   }
 
-  function entry({ author, at_ms, came_ms, body, sent, missed, counts }) {
+  function entry({ author, at_ms, came_ms, body, sent, counts }) {
     if (!counts) return null;
     if (body.added) return h('li', { className: 'event' }, `${name(author)} added ${name(body.added)}`);
     if (body.reopened) return h('li', { className: 'event' }, `${name(author)} reopened the room without ${name(body.removed)}`);
@@ -140,7 +139,7 @@ export function talk(refresh) {
     const mine = author === state.id;
     // A message is dated after all that its author has seen, so one clock that is ahead would date all later ones.
     const when = new Date(Math.min(at_ms, came_ms)).toLocaleString([], { dateStyle: 'short', timeStyle: 'short' });
-    const fate = missed ? 'refused by an older loop-device: send it again' : sent ? 'sent' : 'waiting to be sent';
+    const fate = sent ? 'sent' : 'waiting to be sent';
     const by = [mine ? '' : name(author), when, mine ? fate : ''].filter(Boolean).join(' · ');
     return h('li', { className: mine ? 'mine' : '' }, h('span', { className: 'by' }, by), ...linked(body.text));
   }

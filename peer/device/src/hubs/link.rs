@@ -8,10 +8,11 @@ use futures::{
 };
 use loop_device_proto::{
     addresses::is_public,
-    circle::{CIRCLE_QUERY, Join, Notice, OPEN_QUERY},
+    circle::{CIRCLE_QUERY, Join, Notice, OPEN_QUERY, ProvenBan},
     core::{Card, Change, Paper},
     wire::{Frame, FromHub, MESSAGE_BYTES_MAX, PATH, ToHub, to_sign},
 };
+use loop_proto::backoff::Backoff;
 use tokio::{
     sync::mpsc,
     task::JoinSet,
@@ -42,8 +43,8 @@ const ADMITTED_WITHIN: Duration = Duration::from_secs(15);
 /// A hub asks whether we are there, every 20 seconds at least; one that is silent for longer is gone.
 const SILENT_MAX: Duration = Duration::from_secs(25);
 
-/// Pauses between attempts: the first, and the longest.
-const PAUSES: (Duration, Duration) = (Duration::from_millis(250), Duration::from_secs(8));
+/// Pauses between attempts.
+const PAUSES: Backoff = Backoff::new(Duration::from_millis(250), Duration::from_secs(8));
 
 /// Messages that may wait for a hub.
 const OUT_MAX: usize = 256;
@@ -102,7 +103,7 @@ pub async fn join(hubs: &Hubs, link: &str) -> Result<(), String> {
 
 /// Connects again and again, for ever; unless the hub is known by another address.
 async fn keep(hubs: Arc<Hubs>, hub: Arc<Hub>) {
-    let mut pause = PAUSES.0;
+    let mut pause = PAUSES.first;
     named(&hubs).await;
     loop {
         let greeted = greet(&hubs, &hub).await;
@@ -124,8 +125,8 @@ async fn keep(hubs: Arc<Hubs>, hub: Arc<Hub>) {
                 let began = Instant::now();
                 follow(&hubs, &hub, socket).await;
                 // Another process with the same folder's copy would be driven out by this one, and this one by it.
-                if began.elapsed() > PAUSES.1 {
-                    pause = PAUSES.0;
+                if began.elapsed() > PAUSES.longest {
+                    pause = PAUSES.first;
                 }
                 "the connection broke; connecting again".to_owned()
             }
@@ -138,7 +139,7 @@ async fn keep(hubs: Arc<Hubs>, hub: Arc<Hub>) {
         hub.seen.lock().disconnect(why);
         hubs.pulse.beat();
         sleep(pause).await;
-        pause = (pause * 2).min(PAUSES.1);
+        pause = PAUSES.next(pause);
     }
 }
 
@@ -179,8 +180,8 @@ async fn greet(hubs: &Hubs, hub: &Arc<Hub>) -> Result<Option<(Socket, Vec<Notice
     let (id, proof) = (hubs.keys.id(), hubs.keys.sign(&to_sign(&nonce)));
     let first = match hub.code.clone() {
         Some(code) => {
-            let join = Join::new(id, proof, own_card(hubs), code);
-            serde_json::to_string(&join.with_bans(&hubs.circle().standings()))
+            let bans = ProvenBan::newest(&hubs.circle().standings());
+            serde_json::to_string(&Join { id, proof, card: own_card(hubs), code, bans })
         }
         None => serde_json::to_string(&ToHub::Register { id, proof, card: own_card(hubs) }),
     };

@@ -98,8 +98,6 @@ fn room_view(device: &Device, id: &RoomId, room: &Conversation) -> Result<Value,
         "left": with(Standing::Left),
         "removed": with(Standing::Removed),
         "revoked": revoked,
-        // Members whose version knows no changes of members.
-        "older": room.older().collect::<Vec<_>>(),
         // Members who do not take this device for one.
         "refusing": room.refusing().collect::<Vec<_>>(),
         "deleted": room.has_ended(),
@@ -124,8 +122,6 @@ fn entry_view(room: &Conversation, Arrived { number, came_ms, entry }: Arrived) 
         "number": number,
         // Another device has it too.
         "sent": room.is_sent(&entry),
-        // A member's older device will never take it.
-        "missed": room.is_missed(&entry),
         // False for a change of members that another one has overtaken.
         "counts": !room.roster().is_void(&entry),
         "author": entry.author,

@@ -4,8 +4,6 @@
 //! each log, the newest number and a digest. Usually one log is the beginning of the other, and only the rest is sent. Otherwise the log
 //! has *forked*, because its author was restored from a copy and has used a number again: then both send all of it, and keep both
 //! branches. Changes of members travel ahead of the logs, so that a device knows who may read before it gives anything.
-//!
-//! An *older* device runs a version that compares numbers only, and keeps one entry for each.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -59,13 +57,13 @@ struct Summary {
     shuts_out: bool,
 }
 
-/// What two devices tell one another. Older devices send and read only the exchange.
+/// What two devices tell one another.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Told {
     /// The room, its host, and entries.
     #[serde(flatten)]
     pub exchange: Exchange,
-    summary: Option<Summary>,
+    summary: Summary,
     /// All changes of members, unless the receiver has the same.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub changes: Vec<Entry>,
@@ -76,21 +74,11 @@ pub struct Told {
 struct Theirs {
     /// Of which epoch it knew the host.
     epoch: u64,
-    /// An older device's has no digests.
     summary: Summary,
     /// The digest of this device's changes at that time.
     our_changes: Print,
     /// It was a former member at that time, and has been told so.
     was_out: bool,
-}
-
-/// Which of this device's entries an older device has. It is asked to send them back, because their numbers prove nothing.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-struct Older {
-    /// It has sent back one entry for each number up to this.
-    checked: u64,
-    /// Entries that it will never take, because it has another with their number.
-    missed: BTreeSet<Print>,
 }
 
 /// All that is stored beside the entries.
@@ -109,7 +97,6 @@ struct Kept {
     clock: u64,
     /// Another member has had all own entries up to this number.
     sent: u64,
-    older: BTreeMap<DeviceId, Older>,
     /// The owner has begun it, or wants it to stay.
     wanted: bool,
     /// The owner has written a message.
@@ -143,15 +130,23 @@ pub enum Due {
 impl Conversation {
     /// Nothing was said yet, as far as `me` knows.
     pub fn new(me: DeviceId, charter: Charter) -> Self {
-        Self::of(Room::new(me, charter))
+        Self::of(Room::new(me, charter), 0, false)
     }
 
-    /// What an earlier version has stored, without its entries: [`Self::adopt`] adds those.
-    pub fn of(room: Room) -> Self {
-        let (heads, counts, changes, older, clock, has_written) = Default::default();
-        let (me, sent, wanted) = (room.me(), room.sent(), room.is_owners());
-        let roster = Roster::of(room.charter(), &[]);
-        let kept = Kept { me, room, heads, counts, changes, roster, clock, sent, older, wanted, has_written };
+    /// Returns a conversation without its entries, which [`Self::adopt`] adds. Another member has had the own entries up to `sent`.
+    pub fn of(room: Room, sent: u64, wanted: bool) -> Self {
+        let kept = Kept {
+            me: room.me(),
+            roster: Roster::of(room.charter(), &[]),
+            room,
+            heads: BTreeMap::new(),
+            counts: BTreeMap::new(),
+            changes: Vec::new(),
+            clock: 0,
+            sent,
+            wanted,
+            has_written: false,
+        };
         Self { kept, theirs: BTreeMap::new(), resending: BTreeMap::new(), refusing: BTreeSet::new() }
     }
 
@@ -204,8 +199,7 @@ impl Conversation {
 
     /// Whether an entry is on another device too.
     pub fn is_sent(&self, entry: &Entry) -> bool {
-        let has = |older: &Older| entry.seq <= older.checked && !older.missed.contains(&entry.print());
-        entry.author != self.kept.me || entry.seq <= self.kept.sent || self.kept.older.values().any(has)
+        entry.author != self.kept.me || entry.seq <= self.kept.sent
     }
 
     /// Whether it is deleted, and all that the creator has written before is here. The deletion itself travels ahead.
@@ -213,16 +207,6 @@ impl Conversation {
         let is_reached =
             |change: &Entry| change.body == Body::Deleted && change.seq <= self.kept.head(&change.author).0;
         self.roster().is_deleted() && self.kept.changes.iter().any(is_reached)
-    }
-
-    /// Whether an older device will never take an entry.
-    pub fn is_missed(&self, entry: &Entry) -> bool {
-        self.kept.older.values().any(|older| older.missed.contains(&entry.print()))
-    }
-
-    /// The members that run an earlier version.
-    pub fn older(&self) -> impl Iterator<Item = DeviceId> + '_ {
-        self.kept.older.keys().copied().filter(|device| self.roster().is_member(device))
     }
 
     /// The members that do not take this device for one.
@@ -303,16 +287,12 @@ impl Conversation {
         let Kept { me, roster, heads, room, .. } = &self.kept;
         let theirs = self.theirs.get(other);
         let has_unsent = self.kept.sent < self.kept.head(me).0;
-        let lacks_own = theirs.map_or(has_unsent, |theirs| self.lacks(other, theirs, me));
+        let lacks_own = theirs.map_or(has_unsent, |theirs| self.lacks(theirs, me));
         match (roster.standing(me)?, roster.standing(other)?) {
             _ if other == me => return None,
             (Standing::Member, Standing::Member) => {}
             (Standing::Member, Standing::Removed) => return (!theirs?.was_out).then_some(Due::Now),
-            (Standing::Left, Standing::Member) => {
-                // An older device confirms nothing to one that has left.
-                return (has_unsent && (lacks_own || !self.kept.older.contains_key(other)))
-                    .then_some(Due::Now);
-            }
+            (Standing::Left, Standing::Member) => return has_unsent.then_some(Due::Now),
             _ => return None,
         }
 
@@ -321,24 +301,19 @@ impl Conversation {
             None => !self.charter().is_of_two() || !heads.is_empty(),
             Some(theirs) if theirs.summary.shuts_out => theirs.our_changes != roster.digest(),
             Some(theirs) => {
-                let lacks_other = match self.kept.older.get(other) {
-                    Some(older) => older.checked < theirs.head(me).0,
-                    None => theirs.summary.changes != roster.digest(),
-                };
-                let lacks_entries = heads.keys().any(|author| self.lacks(other, theirs, author));
-                lacks_other || lacks_entries || theirs.epoch < room.term().epoch
+                let lacks_changes = theirs.summary.changes != roster.digest();
+                let lacks_entries = heads.keys().any(|author| self.lacks(theirs, author));
+                lacks_changes || lacks_entries || theirs.epoch < room.term().epoch
             }
         };
         is_due.then_some(if lacks_own || room.term().host == *me { Due::Now } else { Due::InTurn })
     }
 
-    /// Whether `other` may lack some of a log. If it has more numbers, it is the one that can tell.
-    fn lacks(&self, other: &DeviceId, theirs: &Theirs, author: &DeviceId) -> bool {
-        let (ours, theirs) = (self.kept.head(author), theirs.head(author));
-        match self.kept.older.contains_key(other) {
-            true => theirs.0 < ours.0 && self.charter().members.contains(author),
-            false => theirs.0 <= ours.0 && theirs != ours,
-        }
+    /// Whether another device may lack some of a log. If it has more numbers, it is the one that can tell.
+    fn lacks(&self, theirs: &Theirs, author: &DeviceId) -> bool {
+        let ours = self.kept.head(author);
+        let theirs = theirs.head(author);
+        theirs.0 <= ours.0 && theirs != ours
     }
 
     /// Whether a device with this head has exactly the beginning of the log that is here.
@@ -356,41 +331,32 @@ impl Conversation {
     pub fn tell<S: Shelf>(&mut self, other: &DeviceId, bytes: usize, shelf: &S) -> Result<Told, S::Error> {
         let theirs = self.theirs.get(other).cloned();
         let shuts_out = !self.roster().is_member(other);
-        let is_older = self.kept.older.contains_key(other);
         let mut heads = self.kept.heads.clone();
         heads.retain(|author, _| !shuts_out || author == other);
 
         let digest = self.roster().digest();
         let changes = match &theirs {
-            Some(theirs) if is_older || theirs.summary.changes == digest => Vec::new(),
+            Some(theirs) if theirs.summary.changes == digest => Vec::new(),
             _ if shuts_out => self.kept.changes[..self.roster().since(other)].to_vec(),
             _ => self.kept.changes.clone(),
         };
         let bytes = if changes.is_empty() { bytes } else { bytes / 2 };
-        let mut entries = match &theirs {
+        let entries = match &theirs {
             Some(theirs) => self.owed(other, theirs, &heads, bytes, shelf)?,
             None => Vec::new(),
         };
-        if shuts_out && is_older {
-            // It shows its removal as a message.
-            entries.extend(self.kept.changes[..self.roster().since(other)].last().cloned());
-        }
 
-        let Kept { me, room, older, .. } = &self.kept;
-        let have = |member: &DeviceId| match member == me {
-            true => older.get(other).map_or(0, |older| older.checked),
-            false => heads.get(member).map_or(0, |head| head.0),
-        };
+        let room = &self.kept.room;
         let knows_host = theirs.as_ref().is_some_and(|theirs| theirs.epoch >= room.term().epoch);
         let exchange = Exchange {
             room: room.charter().id(),
             charter: theirs.is_none().then(|| room.charter().clone()),
             term: room.term(),
             mandate: room.mandate().filter(|_| !knows_host).cloned(),
-            have: room.charter().members.iter().map(have).collect(),
+            have: Vec::new(),
             entries,
         };
-        Ok(Told { exchange, summary: Some(Summary { changes: digest, heads, shuts_out }), changes })
+        Ok(Told { exchange, summary: Summary { changes: digest, heads, shuts_out }, changes })
     }
 
     /// The next entries that `other` lacks of some logs. Nothing confirms the parts of a forked log: if one is lost, the log is sent again.
@@ -407,11 +373,11 @@ impl Conversation {
         for author in logs.keys().filter(|author| resume.is_none_or(|(from, _)| **author >= from)) {
             // A device that shuts this one out has said only what it has of this one's log.
             let is_wanted = !theirs.summary.shuts_out || *author == me;
-            if !is_wanted || !self.lacks(other, theirs, author) {
+            if !is_wanted || !self.lacks(theirs, author) {
                 continue;
             }
             let head = theirs.head(author);
-            let is_forked = !self.kept.older.contains_key(other) && !self.begins_with(author, head, shelf)?;
+            let is_forked = !self.begins_with(author, head, shelf)?;
             let after = match resume {
                 _ if !is_forked => (head.0, Print::MAX),
                 Some((from, position)) if from == *author => position,
@@ -436,7 +402,7 @@ impl Conversation {
         said: Told,
         shelf: &S,
     ) -> Result<Option<Vec<Entry>>, S::Error> {
-        let Told { exchange: Exchange { term, mandate, have, entries, .. }, summary, mut changes } = said;
+        let Told { exchange: Exchange { term, mandate, entries, .. }, mut summary, mut changes } = said;
         let mut kept = self.kept.clone();
         changes.extend(entries.iter().filter(|entry| Change::of(&entry.body).is_some()).cloned());
         // A former member could date a change before its removal. So only a member can bring one of theirs.
@@ -449,10 +415,6 @@ impl Conversation {
         self.kept = kept;
         self.kept.room.follow(term, mandate);
 
-        let mut summary = match summary {
-            Some(summary) => summary,
-            None => return self.hear_older(from, term.epoch, &have, entries, shelf).map(Some),
-        };
         let named = self.kept.named();
         summary.heads.retain(|author, _| named.contains(author));
         let of_ours = summary.heads.get(&me).copied().unwrap_or_default();
@@ -461,32 +423,8 @@ impl Conversation {
         if self.roster().is_member(&from) && (had_ours || of_ours == self.kept.head(&me)) {
             self.kept.sent = self.kept.sent.max(of_ours.0);
         }
-        self.kept.older.remove(&from);
         self.note(from, term.epoch, summary);
         Ok(Some(new))
-    }
-
-    fn hear_older<S: Shelf>(
-        &mut self,
-        from: DeviceId,
-        epoch: u64,
-        have: &[u64],
-        entries: Vec<Entry>,
-        shelf: &S,
-    ) -> Result<Vec<Entry>, S::Error> {
-        let (me, is_member) = (self.kept.me, self.roster().is_member(&from));
-        let older = self.kept.older.entry(from).or_default();
-        for entry in entries.iter().filter(|entry| is_member && entry.author == me) {
-            if entry.seq == older.checked + 1 {
-                let rivals = shelf.prints(&me, entry.seq..=entry.seq)?;
-                older.missed.extend(rivals.into_iter().filter(|rival| *rival != entry.print()));
-                older.checked = entry.seq;
-            }
-        }
-        let heads = self.charter().members.iter().zip(have).map(|(member, seq)| (*member, Head(*seq, 0)));
-        let summary = Summary { changes: 0, heads: heads.collect(), shuts_out: false };
-        self.note(from, epoch, summary);
-        self.take(&from, entries, shelf)
     }
 
     fn note(&mut self, from: DeviceId, epoch: u64, summary: Summary) {

@@ -18,7 +18,7 @@ pub use election::{asked, successors};
 pub(crate) use entry::Print;
 pub use entry::{Body, Entry, TEXT_BYTES_MAX};
 pub(crate) use roster::{Change, Denied, Standing};
-pub use state::{Claim, ENTRIES_UNANSWERED_MAX, Exchange, Mandate, NotNow, Room, Term};
+pub use state::{Claim, ENTRIES_UNANSWERED_MAX, Mandate, NotNow, Room, Term};
 
 #[cfg(test)]
 mod month;

@@ -4,10 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use loop_device_proto::core::DeviceId;
 use proptest::prelude::*;
+use serde_json::json;
 
 use super::{
-    Body, Change, Charter, Claim, Conversation, Denied, Due, Entry, Exchange, MEMBERS_MAX, Mandate, NotNow,
-    Room, Standing, Term,
+    Change, Charter, Claim, Conversation, Denied, Due, Entry, MEMBERS_MAX, Mandate, NotNow, Standing, Term,
+    state::Exchange,
     world::{Folder, World, id},
 };
 
@@ -277,58 +278,17 @@ fn a_copy_from_before_a_departure_writes_nothing_after_it() {
     assert_eq!(world.say(1, "more"), Err(NotNow::Left.into()));
 }
 
-/// One question to a device of an earlier version, and its answer, both as JSON.
-fn ask_older(world: &mut World, older: &mut Room, kept: &mut Vec<Entry>) {
-    let question = serde_json::to_value(world.told(0, 1)).unwrap();
-    kept.extend(older.hear(id(0), serde_json::from_value(question).unwrap()));
-    let owed = older.owed(&id(0));
-    let is_owed =
-        |entry: &&Entry| owed.iter().any(|(author, after)| entry.author == *author && entry.seq > *after);
-    let answer =
-        serde_json::to_value(older.tell(&id(0), kept.iter().filter(is_owed).cloned().collect())).unwrap();
-    assert!(world.hear(0, 1, serde_json::from_value(answer).unwrap()));
-}
-
 #[test]
-fn an_older_device_converses_and_what_it_cannot_take_is_not_called_sent() {
-    let mut world = World::new(2, 2);
-    let mut older = Room::new(id(1), world.room(0).charter().clone());
-    let mut kept = vec![older.say(Body::Text("old".into()), 1).unwrap()];
-    let mut settle = |world: &mut World| {
-        (0..4).for_each(|_| ask_older(world, &mut older, &mut kept));
-        assert!(world.due(0).is_empty() && older.to_tell().is_empty() && older.sent() == 1);
-        kept.clone()
-    };
-    let copy = world.folders[0].clone();
-    let first = world.say(0, "first").unwrap();
-    assert!(settle(&mut world).contains(&first) && world.room(0).is_sent(&first));
+fn a_stored_conversation_of_1_0_0_is_read() {
+    let mut world = World::settled(3, 3);
+    world.say(0, "before the upgrade").unwrap();
+    let mut stored = serde_json::to_value(world.room(0)).unwrap();
+    stored["kept"]["older"] = json!({ id(1).to_string(): { "checked": 1, "missed": [7] } });
+    let room = json!({ "have": {}, "theirs": {}, "sent": 0, "deleted": false, "wanted": false });
+    stored["kept"]["room"].as_object_mut().unwrap().extend(room.as_object().unwrap().clone());
 
-    world.start(0, copy);
-    let [rival, next] = ["rival", "next"].map(|text| world.say(0, text).unwrap());
-    let added = world.change(0, Change::Add(id(2))).unwrap();
-    assert_eq!(world.room(0).older().count(), 0, "the copy has not met it");
-    world.there.push(false);
-    world.folders.push(Folder::default());
-    assert_eq!(settle(&mut world)[1..], [first, next.clone(), added]);
-    assert_eq!(world.texts(0), ["old", "first", "rival", "next"]);
-    let room = world.room(0);
-    assert!(
-        room.is_missed(&rival) && !room.is_sent(&rival) && room.is_sent(&next) && room.older().eq([id(1)])
-    );
-}
-
-#[test]
-fn what_a_removed_older_device_sends_back_confirms_nothing() {
-    let mut world = World::new(2, 2);
-    let (mut older, mut kept) = (Room::new(id(1), world.room(0).charter().clone()), Vec::new());
-    let copy = world.folders[0].clone();
-    (0..3).for_each(|_| drop(world.say(0, "after the copy")));
-    (0..2).for_each(|_| ask_older(&mut world, &mut older, &mut kept));
-    world.start(0, copy);
-    world.change(0, Change::Remove(id(1))).unwrap();
-    ask_older(&mut world, &mut older, &mut kept);
-    let alone = world.say(0, "alone").unwrap();
-    assert!(kept.len() == 3 && !world.room(0).is_sent(&alone));
+    let read: Conversation = serde_json::from_value(stored).unwrap();
+    assert!(read.is_kept_by(world.room(0)));
 }
 
 // Shows p2p-academics 33, 34, 37.

@@ -20,7 +20,7 @@ pub const CHANGES_MAX: usize = 200;
 /// A removal that is further than a day from the end of a room is taken for the rightful owner's, and no reopening undoes it.
 pub(super) const THEFT_MS_MAX: u64 = 86_400_000;
 
-/// A change is written as a text, so that earlier versions store it, pass it on, and show it with this advice.
+/// A change is written as a text that ends with these words. Stored changes are signed in this form, so it cannot change.
 const ADVICE: &str = ". Update loop-device to follow changes of members.";
 const ADDED: &str = "\0Added device ";
 const REMOVED: &str = "\0Removed device ";

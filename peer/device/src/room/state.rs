@@ -1,22 +1,18 @@
-//! A conversation with fixed members, as earlier versions keep it and as programs may use it: how far a device has got, how far others have,
-//! and whom it takes for the host. The device itself uses only the hosts; `conversation` keeps its entries.
+//! Whom a device takes for the host of a conversation, and how another host is elected. `conversation` keeps the entries.
 //!
 //! **Never two hosts in one epoch.** Only the charter's members vote, and everybody votes once for each epoch. Whoever claims to be the next host
 //! says after which one, and needs more than half of all members but that one. A member that knows a newer host refuses; a host that has
 //! voted for somebody later in the meantime does not begin. So any two majorities for one epoch have a voter in common. Votes are signed,
 //! and passed on with the host's name: nobody is the host by their own word.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    iter,
-};
+use std::collections::{BTreeMap, BTreeSet};
 
 use loop_device_proto::core::DeviceId;
 use serde::{Deserialize, Serialize};
 
 use super::{
     charter::{Charter, RoomId},
-    entry::{Body, Entry},
+    entry::Entry,
 };
 
 /// Most that one member says in a conversation: nobody fills the disks of others.
@@ -60,7 +56,7 @@ pub struct Exchange {
     /// Why, unless the other knows.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mandate: Option<Mandate>,
-    /// How far the sender has got with each member, in their order, these entries included.
+    /// Nobody reads this, but a device of 1.0.0 refuses an exchange without it.
     pub have: Vec<u64>,
     /// Some of what the other lacks, in each author's order.
     pub entries: Vec<Entry>,
@@ -105,16 +101,7 @@ pub enum NotNow {
     Full,
 }
 
-/// What another member has last said.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-struct Theirs {
-    /// Of which epoch it knew the host.
-    epoch: u64,
-    /// How far it has got with each member, in their order.
-    have: Vec<u64>,
-}
-
-/// One device's part.
+/// One device's part in the choice of a host. A stored one may have more fields, which only `store::upgrade` reads.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Room {
     me: DeviceId,
@@ -125,50 +112,25 @@ pub struct Room {
     mandate: Option<Mandate>,
     /// For whom this device has voted last, and for which epoch.
     voted: Term,
-    /// How far it has got with each author.
-    have: BTreeMap<DeviceId, u64>,
-    /// How far others have.
-    #[serde(default)]
-    theirs: BTreeMap<DeviceId, Theirs>,
-    /// How many of its own entries another device has had.
-    #[serde(default)]
-    sent: u64,
+    /// These members of the charter are out of the room.
     left: BTreeSet<DeviceId>,
-    deleted: bool,
-    /// The owner has begun it, or wants it to stay.
-    #[serde(default)]
-    wanted: bool,
 }
 
 impl Room {
     /// Nothing was said yet, as far as `me` knows. Somebody else has begun it.
     pub fn new(me: DeviceId, charter: Charter) -> Self {
         let term = Term { epoch: 1, host: charter.creator };
-        let (have, theirs, left) = Default::default();
-        let (mandate, sent, deleted, wanted) = (None, 0, false, false);
-        Self { me, charter, term, mandate, voted: term, have, theirs, sent, left, deleted, wanted }
+        Self { me, charter, term, mandate: None, voted: term, left: BTreeSet::new() }
     }
 
     /// Whose part it is.
-    pub(super) fn me(&self) -> DeviceId {
+    pub fn me(&self) -> DeviceId {
         self.me
     }
 
     /// Says which of the charter's members are no longer in the room. They host it no more.
     pub(super) fn set_out(&mut self, is_out: impl Fn(&DeviceId) -> bool) {
         self.left = self.charter.members.iter().copied().filter(is_out).collect();
-    }
-
-    /// The owner wants it to stay.
-    pub fn want(&mut self) {
-        self.wanted = true;
-    }
-
-    /// Whether the owner takes part in it, or has: then it stays. What strangers have begun goes when others begin more.
-    pub fn is_owners(&self) -> bool {
-        let (said, has_left) = (self.newest_of(&self.me), self.left.contains(&self.me));
-        // Whoever leaves says so, and that is all that some have ever said.
-        (self.wanted && !has_left) || said > u64::from(has_left)
     }
 
     /// What never changes of it.
@@ -186,147 +148,9 @@ impl Room {
         self.mandate.as_ref()
     }
 
-    /// Whether it is deleted.
-    pub fn is_deleted(&self) -> bool {
-        self.deleted
-    }
-
     /// Whether somebody has left it.
     pub fn has_left(&self, member: &DeviceId) -> bool {
         self.left.contains(member)
-    }
-
-    /// How many of this device's own entries are also on another one: those are sent. Whoever falls, one of the two still has them.
-    pub fn sent(&self) -> u64 {
-        self.sent
-    }
-
-    /// Whether it does as well if `kept` is on the disk. How far others have got they say again after a restart: the host of a large
-    /// room would write for each of them.
-    pub fn is_kept_by(&self, kept: &Self) -> bool {
-        // What the conversation is never changes.
-        let Self { me: _, charter: _, term, mandate, voted, have, theirs: _, sent, left, deleted, wanted } =
-            self;
-        (term, mandate, voted) == (&kept.term, &kept.mandate, &kept.voted)
-            && (have, sent, left) == (&kept.have, &kept.sent, &kept.left)
-            && (deleted, wanted) == (&kept.deleted, &kept.wanted)
-    }
-
-    /// Says something; it is to be signed and kept.
-    pub fn say(&mut self, body: Body, at_ms: u64) -> Result<Entry, NotNow> {
-        let of_two = self.charter.is_of_two();
-        match body {
-            _ if self.left.contains(&self.me) => return Err(NotNow::Left),
-            _ if self.deleted => return Err(NotNow::Deleted),
-            Body::Left | Body::Deleted if of_two => return Err(NotNow::OfTwo),
-            Body::Deleted if self.charter.creator != self.me => return Err(NotNow::NotTheCreator),
-            _ => {}
-        }
-        let seq = self.newest_of(&self.me) + 1;
-        if seq > ENTRIES_OF_ONE_MAX {
-            return Err(NotNow::Full);
-        }
-        let entry = Entry { author: self.me, seq, at_ms, body, signature: String::new() };
-        self.take(&entry);
-        Ok(entry)
-    }
-
-    /// Whom there is something to tell, as far as is known.
-    pub fn to_tell(&self) -> Vec<DeviceId> {
-        let passes_on = self.charter.is_of_two() || self.term.host == self.me;
-        let ours = self.reached();
-        let members = self.charter.members.iter().filter(|member| **member != self.me);
-        let concerned = members.filter(|member| passes_on || **member == self.term.host);
-        let lacks = |member: &&DeviceId| !self.left.contains(*member) && self.may_lack(member, &ours);
-        concerned.filter(lacks).copied().collect()
-    }
-
-    /// How far this device has got with an author.
-    fn newest_of(&self, author: &DeviceId) -> u64 {
-        self.have.get(author).copied().unwrap_or(0)
-    }
-
-    /// How far this device has got with each member, in their order.
-    fn reached(&self) -> Vec<u64> {
-        self.charter.members.iter().map(|member| self.newest_of(member)).collect()
-    }
-
-    /// Who has not said yet what it has is told that there is a room; that there is a chat of two only when something was said in it.
-    fn may_lack(&self, member: &DeviceId, ours: &[u64]) -> bool {
-        match self.theirs.get(member) {
-            Some(theirs) => behind(ours, &theirs.have).next().is_some(),
-            None => !self.charter.is_of_two() || !self.have.is_empty(),
-        }
-    }
-
-    /// Where what `other` lacks begins: after which entry of which author. Nothing before it has said what it has.
-    pub fn owed(&self, other: &DeviceId) -> Vec<(DeviceId, u64)> {
-        let theirs = self.theirs.get(other).filter(|_| !self.left.contains(other));
-        let Some(theirs) = theirs else { return Vec::new() };
-        let author = |(at, after): (usize, u64)| (self.charter.members[at], after);
-        behind(&self.reached(), &theirs.have).map(author).collect()
-    }
-
-    /// What `other` is told, with `entries` of what it is owed.
-    pub fn tell(&self, other: &DeviceId, entries: Vec<Entry>) -> Exchange {
-        let theirs = self.theirs.get(other);
-        let knows_host = theirs.is_some_and(|theirs| theirs.epoch >= self.term.epoch);
-        Exchange {
-            room: self.charter.id(),
-            charter: theirs.is_none().then(|| self.charter.clone()),
-            term: self.term,
-            mandate: self.mandate.as_ref().filter(|_| !knows_host).cloned(),
-            have: self.reached(),
-            entries,
-        }
-    }
-
-    /// A member does not know the conversation any more: it is told from the beginning.
-    pub fn was_forgotten_by(&mut self, member: &DeviceId) {
-        self.theirs.remove(member);
-    }
-
-    /// What a member says of the conversation, in which all votes were signed. Returns what is new; it is to be kept.
-    pub fn hear(&mut self, from: DeviceId, said: Exchange) -> Vec<Entry> {
-        if from == self.me || !self.charter.members.contains(&from) {
-            return Vec::new();
-        }
-        let epoch = said.term.epoch;
-        self.follow(said.term, said.mandate);
-        let have: Vec<u64> = said.have.into_iter().take(self.charter.members.len()).collect();
-        let of_ours = self.charter.members.binary_search(&self.me).ok().and_then(|at| have.get(at).copied());
-        // Nobody has had what was not said yet.
-        let said_here = self.newest_of(&self.me);
-        self.sent = self.sent.max(of_ours.unwrap_or(0).min(said_here));
-        self.theirs.insert(from, Theirs { epoch, have });
-        // Whoever has left does not listen any more.
-        if self.left.contains(&self.me) {
-            return Vec::new();
-        }
-        said.entries.into_iter().filter(|entry| self.is_next(entry) && self.take(entry)).collect()
-    }
-
-    fn is_next(&self, entry: &Entry) -> bool {
-        let known = self.charter.members.contains(&entry.author) && !self.left.contains(&entry.author);
-        let allowed = match entry.body {
-            Body::Text(_) => true,
-            Body::Left => !self.charter.is_of_two(),
-            Body::Deleted => !self.charter.is_of_two() && entry.author == self.charter.creator,
-        };
-        let has_room = entry.seq <= ENTRIES_OF_ONE_MAX
-            && (self.is_owners() || self.have.values().sum::<u64>() < ENTRIES_UNANSWERED_MAX);
-        let next = self.newest_of(&entry.author) + 1;
-        known && allowed && has_room && entry.seq == next
-    }
-
-    fn take(&mut self, entry: &Entry) -> bool {
-        self.have.insert(entry.author, entry.seq);
-        match entry.body {
-            Body::Text(_) => {}
-            Body::Left => drop(self.left.insert(entry.author)),
-            Body::Deleted => self.deleted = true,
-        }
-        true
     }
 
     fn is_near(&self, epoch: u64) -> bool {
@@ -407,15 +231,6 @@ impl Room {
             return false;
         };
         (self.term, self.mandate) = (ours, Some(Mandate { after: claim.after, votes }));
-        // Everybody is asked what they have: somebody may have been told what this device was not.
-        self.theirs.clear();
         true
     }
-}
-
-/// After which entry of which author `theirs` ends and `ours` goes on. Authors are told by their places among the members.
-fn behind<'a>(ours: &'a [u64], theirs: &'a [u64]) -> impl Iterator<Item = (usize, u64)> + 'a {
-    let theirs = theirs.iter().copied().chain(iter::repeat(0));
-    let both = ours.iter().copied().zip(theirs).enumerate();
-    both.filter(|(_, (ours, theirs))| theirs < ours).map(|(at, (_, theirs))| (at, theirs))
 }

@@ -21,7 +21,7 @@ use crate::{
 };
 
 /// Of the file; 0 is that of a new one.
-const FORMAT: i64 = 3;
+const FORMAT: i64 = 4;
 
 const SCHEMA: &str = "
 CREATE TABLE IF NOT EXISTS things (
@@ -35,7 +35,7 @@ CREATE TABLE IF NOT EXISTS history (
 ) STRICT;
 CREATE INDEX IF NOT EXISTS history_by_arrival ON history (room, arrived);
 CREATE INDEX IF NOT EXISTS history_in_order ON history (room, at_ms, seq, print);
-PRAGMA user_version = 3;";
+PRAGMA user_version = 4;";
 
 /// The database.
 pub struct Store {
@@ -73,7 +73,7 @@ impl Store {
         if format == upgrade::OPEN {
             upgrade::seal(&mut connection, &vault)?;
         }
-        if (upgrade::OPEN..FORMAT).contains(&format) {
+        if (upgrade::OPEN..upgrade::ORDERED).contains(&format) {
             upgrade::order(&mut connection, &vault, SCHEMA)?;
         }
         connection.execute_batch(SCHEMA)?;
@@ -131,9 +131,10 @@ mod tests {
     use std::os::unix::fs::PermissionsExt;
 
     use loop_device_proto::core::DeviceId;
+    use serde_json::json;
 
     use super::*;
-    use crate::room::{Body, Charter, Room};
+    use crate::room::{Body, Charter, Entry};
 
     #[test]
     fn nobody_else_reads_what_the_database_writes() {
@@ -173,9 +174,15 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("device.sqlite3");
         let me = DeviceId([1; 32]);
-        let mut room = Room::new(me, Charter::of_two(me, DeviceId([2; 32])));
-        let entry = room.say(Body::Text("where sand goes".into()), 0).unwrap();
-        let id = room.charter().id();
+        let charter = Charter::of_two(me, DeviceId([2; 32]));
+        let id = charter.id();
+        let term = json!({ "epoch": 1, "host": charter.creator });
+        let room = json!({
+            "me": me, "charter": charter, "term": term, "voted": term,
+            "have": { me.to_string(): 1 }, "theirs": {}, "left": [], "deleted": false,
+        });
+        let body = Body::Text("where sand goes".into());
+        let entry = Entry { author: me, seq: 1, at_ms: 0, body, signature: String::new() };
         let [room, said] = [serde_json::to_string(&room), serde_json::to_string(&entry)].map(Result::unwrap);
         let connection = Connection::open(&file).unwrap();
         connection.execute_batch(EARLIER).unwrap();

@@ -1,6 +1,10 @@
 //! Databases of earlier formats. They are upgraded when they are opened; each step is one transaction.
 
+use std::collections::BTreeMap;
+
+use loop_device_proto::core::DeviceId;
 use rusqlite::{Connection, params};
+use serde::Deserialize;
 use serde_json::value::RawValue;
 
 use super::{
@@ -28,12 +32,39 @@ CREATE TABLE entries (
 ) STRICT;
 PRAGMA user_version = 2;";
 
+/// The first format in which entries have prints and an order. Later ones only leave out fields.
+pub const ORDERED: i64 = 3;
+
+/// A conversation in the formats before [`ORDERED`].
+#[derive(Deserialize)]
+struct UnorderedRoom {
+    #[serde(flatten)]
+    room: Room,
+    /// This is the newest number of each author's entries.
+    have: BTreeMap<DeviceId, u64>,
+    #[serde(default)]
+    sent: u64,
+    #[serde(default)]
+    wanted: bool,
+}
+
+impl UnorderedRoom {
+    fn into_conversation(self) -> Conversation {
+        let me = self.room.me();
+        let has_left = self.room.has_left(&me);
+        // Whoever leaves says so, and that is all that some have ever said.
+        let has_written = self.have.get(&me).is_some_and(|said| *said > u64::from(has_left));
+        Conversation::of(self.room, self.sent, has_written || (self.wanted && !has_left))
+    }
+}
+
 /// Gives the entries of a sealed database their prints and their order. `schema` makes the tables of the present format.
 pub fn order(connection: &mut Connection, vault: &Vault, schema: &str) -> Result<(), StoreError> {
     let transaction = connection.transaction()?;
     transaction.execute_batch(schema)?;
-    for (id, room) in things::all::<Room>(&transaction, vault, Kind::Room)? {
-        let (mark, mut conversation) = (things::mark(vault, Kind::Room, &id), Conversation::of(room));
+    for (id, room) in things::all::<UnorderedRoom>(&transaction, vault, Kind::Room)? {
+        let mark = things::mark(vault, Kind::Room, &id);
+        let mut conversation = room.into_conversation();
         let mut query = transaction.prepare("SELECT arrived, sealed FROM entries WHERE room = ?")?;
         let mut rows = query.query([mark])?;
         while let Some(row) = rows.next()? {

@@ -162,7 +162,7 @@ pub struct Paper {
     pub author: Line<300>,
     /// What it is about.
     pub keywords: Line<300>,
-    /// Its abstract. Earlier versions have none.
+    /// Its abstract. The papers in the oldest folders have none.
     #[serde(rename = "abstract", default)]
     pub summary: Line<1000>,
 }

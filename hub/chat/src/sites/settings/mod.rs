@@ -34,8 +34,8 @@ pub(super) async fn update(
     Ok(store::load(cx, SiteRole::Moderator)?.2.shown())
 }
 
-/// Returns the same change in today's form. Both messages give their fields the same numbers.
-pub(super) fn of_released(change: &v1::SettingsChange) -> v1::Settings {
+/// Returns the same change as [`v1::Settings`]. Both messages give their fields the same numbers.
+pub(super) fn of_change(change: &v1::SettingsChange) -> v1::Settings {
     v1::Settings::decode(&*change.encode_to_vec()).expect("`Settings` has all fields of `SettingsChange`")
 }
 

@@ -31,19 +31,13 @@ pub(in super::super) async fn edit(
         }
 
         let extras = (after.extras != before.extras).then_some(after.extras);
-        let level_of = |extras: &v1::SiteExtras| match extras.only_team_opens_forums {
-            true => level::SAFE_DEFAULTS,
-            false => level::SITE_EXTRAS,
-        };
-        if extras.as_ref().is_some_and(|extras| cx.read(HubState::level) < level_of(extras)) {
+        let restricts_forums = extras.as_ref().is_some_and(|extras| extras.only_team_opens_forums);
+        if restricts_forums && cx.read(HubState::level) < level::SAFE_DEFAULTS {
             return Err(CallError::Upgrading.into());
         }
         let version = std::mem::replace(&mut site.version, cx.new_version());
         site.settings = Some(after.rules);
-        // Hubs of the earliest releases refuse a record that has these.
-        if after.support != before.support {
-            site.support = Some(after.support);
-        }
+        site.support = Some(after.support);
         let event = cx.event(scope, action, &differences).filter(|_| !differences.is_empty());
         let entries = [Entry::of(scope, Value::Site(Box::new(site)))].into_iter().chain(event);
 
