@@ -10,7 +10,7 @@ use clap::{Args, Parser, Subcommand};
 use loop_peer::{
     backend::embedded::TextEncoding,
     backend::embedded::is_in_use,
-    config::{Arguments, Settings},
+    config::{Config, Flags},
     contribution::Contribution,
     identity::Identity,
     io::{Io, disk_space},
@@ -39,7 +39,7 @@ finds the problem and says how to fix it.";
 pub struct Cli {
     /// Settings.
     #[command(flatten)]
-    pub arguments: Arguments,
+    pub flags: Flags,
     /// Print the effective configuration, with secrets masked, and exit.
     #[arg(long)]
     pub print_config: bool,
@@ -183,12 +183,12 @@ pub fn machine_name() -> String {
 
 /// What `status` prints of a folder whose volunteer gives so much, and whose own AtomJump server, if there is one, has these `obstacles`.
 pub fn status(
-    settings: &Settings,
+    config: &Config,
     obstacles: Option<Vec<String>>,
     json: bool,
     max_age: Duration,
 ) -> anyhow::Result<String> {
-    let dir = settings.config.data_dir.as_path();
+    let dir = config.data_dir.as_path();
     let identity = Identity::load(dir)?;
     let kept = kept(dir)?;
     anyhow::ensure!(
@@ -200,10 +200,10 @@ pub fn status(
     let joined = identity.as_ref().map_or(0, |identity| identity.joined_at_ms);
     let (runs, now_ms) = (is_in_use(dir)?, Io::real().net.now_ms());
     let last_run = Contribution::load(dir);
-    let limits = last_run.disk_limits(runs, settings.config.limits);
-    let file_bytes_max = last_run.file_limit(runs, settings.config.content_bytes);
+    let limits = last_run.disk_limits(runs, config.limits);
+    let file_bytes_max = last_run.file_limit(runs, config.content_bytes);
     let disk = disk_space(dir).map(|disk| (disk.free, limits.kept_free(disk.total)));
-    let part = Part::read(dir, settings.monthly_bytes, max_age, runs, now_ms);
+    let part = Part::read(dir, config.monthly_bytes, max_age, runs, now_ms);
     let standing = Standing::load(dir).unwrap_or_default();
     let (received, sent) = standing.traffic(now_ms);
     if json {

@@ -17,7 +17,6 @@ pub(crate) const FILE: &str = "standing.json";
 /// The totals are of all runs in a data folder.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Contribution {
     /// Time connected to a hub.
     pub online_ms: u64,
@@ -31,8 +30,6 @@ pub struct Contribution {
     pub archive_bytes: u64,
     /// As of the last time that the file was written.
     pub traffic: MonthlyTraffic,
-    /// Whether its hub answers a [`Request`]; `None`: the running peer is of release 0.2.0, and passes none on.
-    pub hub_reviews: Option<bool>,
     /// The `--max-disk` of the last run; `None`: its release did not note that.
     pub(crate) max_disk_bytes: Option<u64>,
     /// What the last run was told to keep free of the disk.
@@ -78,7 +75,6 @@ impl Contribution {
 
 /// What a running peer is to ask of its hub.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Request {
     /// What depends on it.
     Review,

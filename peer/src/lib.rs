@@ -32,6 +32,5 @@ pub mod signing_key;
 pub use doctor::examine;
 pub use error::PeerError;
 pub use run::run;
-pub use serve::serve_anchor;
-pub use serve::{serve, serve_until_damaged};
+pub use serve::{serve, serve_anchor};
 pub use session::set_archive_aside;

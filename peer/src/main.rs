@@ -26,7 +26,7 @@ use loop_net::{
     systemd,
 };
 use loop_peer::{
-    config::{Flags, Settings},
+    config::{Config, Flags},
     io::Io,
     said::ENDED,
 };
@@ -66,18 +66,17 @@ fn start(mut cli: Cli) -> anyhow::Result<ExitCode> {
         clap_mangen::generate_to(Cli::command(), dir).with_context(|| dir.display().to_string())?;
         return Ok(ExitCode::SUCCESS);
     }
-    let settings = Settings::read(cli.arguments, &cli::machine_name());
-    let settings = settings.and_then(|settings| settings.check_units().map(|()| settings));
+    let config = Config::read(cli.flags, &cli::machine_name());
+    let config = config.and_then(|config| config.check_units().map(|()| config));
     if let Some(Command::Doctor { json }) = cli.command {
-        let report = match &settings {
-            Ok(settings) => look_after(settings)?,
+        let report = match &config {
+            Ok(config) => look_after(config)?,
             Err(error) => Report::without_settings(error),
         };
         print!("{}", if json { format!("{:#}\n", report.json()) } else { report.to_string() });
         return Ok(if report.is_fine() { ExitCode::SUCCESS } else { ExitCode::FAILURE });
     }
-    let settings = settings?;
-    let config = &settings.config;
+    let config = &config?;
     log_filter::check(&config.log)?;
     for warning in &config.warnings {
         let _ = writeln!(io::stderr(), "loop-peer: {warning}");
@@ -94,7 +93,7 @@ fn start(mut cli: Cli) -> anyhow::Result<ExitCode> {
     let printed = match cli.command {
         Some(Command::Status { json, max_age }) => {
             let max_age = Duration::from_secs(max_age);
-            Some(cli::status(&settings, php::obstacles(config)?, json, max_age).map_err(explained)?)
+            Some(cli::status(config, php::obstacles(config)?, json, max_age).map_err(explained)?)
         }
         Some(Command::Leave { no_wait }) => {
             Some(review::leave(dir, !no_wait, &mut io::stdout()).map_err(explained)?)
@@ -117,10 +116,10 @@ fn start(mut cli: Cli) -> anyhow::Result<ExitCode> {
         return Ok(code);
     }
     if cli.print_config {
-        print!("{}", settings.print());
+        print!("{}", config.print());
         return Ok(ExitCode::SUCCESS);
     }
-    run(settings)
+    run(config)
 }
 
 /// Adds to the error of a command what may be wrong with the choice of the data folder.
@@ -133,8 +132,7 @@ fn explain(dir: &Path, error: anyhow::Error) -> anyhow::Error {
 }
 
 /// Runs the peer, unless something keeps it from its data folder.
-fn run(settings: Settings) -> anyhow::Result<ExitCode> {
-    let config = &settings.config;
+fn run(config: &Config) -> anyhow::Result<ExitCode> {
     paths::PEER.check(&config.data_dir, Need::Write)?;
     start_log(&config.log, LogFormat::Text)
         .with_context(|| format!("--log `{}` is no filter", config.log))?;
@@ -146,27 +144,27 @@ fn run(settings: Settings) -> anyhow::Result<ExitCode> {
     }
 
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
-    let ended = runtime.block_on(serve(settings));
+    let ended = runtime.block_on(serve(config));
     // A read that is still on its way to the disk must not hold up the end.
     runtime.shutdown_timeout(Duration::from_millis(100));
     ended
 }
 
 /// What keeps a peer of these settings from working.
-fn look_after(settings: &Settings) -> anyhow::Result<Report> {
+fn look_after(config: &Config) -> anyhow::Result<Report> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let report = runtime.block_on(settings.examine(&Io::real()));
+    let report = runtime.block_on(loop_peer::examine(config, &Io::real()));
     // The system may look for a name for much longer than anybody waits.
     runtime.shutdown_timeout(Duration::ZERO);
     Ok(report)
 }
 
 /// Runs until a signal stops it.
-async fn serve(settings: Settings) -> anyhow::Result<ExitCode> {
+async fn serve(config: &Config) -> anyhow::Result<ExitCode> {
     let shutdown = CancellationToken::new();
     stop_on_signal(shutdown.clone())?;
     tokio::spawn(systemd::tell());
-    settings.serve(&Io::real, &shutdown).await?;
+    loop_peer::serve(config, &Io::real, &shutdown).await?;
     Ok(ExitCode::SUCCESS)
 }
 

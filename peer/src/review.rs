@@ -28,10 +28,6 @@ pub enum Unknown {
     Stopped,
     #[error("this peer is not connected to a hub")]
     NoHub,
-    #[error("its hub is of release 0.2.0 or older, and cannot tell")]
-    OldHub,
-    #[error("the running peer is of release 0.2.0: restart it")]
-    OldPeer,
     #[error("the hubs do not answer")]
     Silent,
     #[error("the running peer cannot be asked through its data folder: {0}")]
@@ -50,12 +46,10 @@ pub fn ask(dir: &Path, request: Request, max_age: Duration) -> Result<v1::Review
         let is_recent = |review: &v1::Review| {
             (oldest_ms.max(standing.since_ms)..=clock.now_ms()).contains(&review.asked_at_ms)
         };
-        match (&standing.hub, given.hub_reviews, given.review().filter(is_recent)) {
-            (None, ..) => break Unknown::NoHub,
-            (_, None, _) => break Unknown::OldPeer,
-            (_, Some(false), _) => break Unknown::OldHub,
+        match (&standing.hub, given.review().filter(is_recent)) {
+            (None, _) => break Unknown::NoHub,
             // An answer to somebody else's request does not show that this one has been taken.
-            (.., Some(review)) if request == Request::Review || review.handover.is_some() => {
+            (_, Some(review)) if request == Request::Review || review.handover.is_some() => {
                 return Ok(review);
             }
             _ if Instant::now() >= until => break Unknown::Silent,
@@ -205,20 +199,12 @@ fn cannot_ask(dir: &Path, why: &Unknown) -> String {
         Unknown::Stopped => {
             "this peer must run to hand over what it keeps: start it, and run `leave` again".to_owned()
         }
-        Unknown::OldHub => {
-            let peer = Identity::load(dir).ok().flatten().and_then(|identity| identity.peer_id);
-            format!(
-                "this peer's hub is of release 0.2.0 or older, where only the operator can start a handover. Ask them to run `hubctl peer \
-                 drain {} --watch`, and keep this peer running until that is done",
-                peer.map_or_else(|| "PEER".to_owned(), |id| id.to_string())
-            )
-        }
         Unknown::NoHub | Unknown::Silent => {
             let trouble = Standing::load(dir).and_then(|standing| standing.trouble);
             let trouble = trouble.map(|trouble| format!(" ({trouble})")).unwrap_or_default();
             format!("{why}{trouble}. `doctor` says what to do; then run `leave` again")
         }
-        Unknown::OldPeer | Unknown::Folder(_) => why.to_string(),
+        Unknown::Folder(_) => why.to_string(),
     }
 }
 
@@ -242,7 +228,7 @@ mod tests {
             let (found, text) = switch_off(dir.path(), Ok(&v1::Review { sole, ..Default::default() }));
             assert!(found == is_safe && text.starts_with(words), "{found:?} {text}");
         }
-        assert_eq!(switch_off(dir.path(), Err(&Unknown::OldHub)).0, None);
+        assert_eq!(switch_off(dir.path(), Err(&Unknown::Silent)).0, None);
 
         std::fs::create_dir(dir.path().join("forgotten")).unwrap();
         let unneeded = v1::Review { sole: Some(of(0, 0, false)), ..Default::default() };

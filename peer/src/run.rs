@@ -5,13 +5,7 @@ use std::sync::Arc;
 use futures::future::BoxFuture;
 use tokio_util::sync::CancellationToken;
 
-use crate::{
-    backend::Backend,
-    config::{Config, Settings},
-    error::PeerError,
-    io::Io,
-    session::Session,
-};
+use crate::{backend::Backend, config::Config, error::PeerError, io::Io, session::Session};
 
 /// Runs a peer until `shutdown` is cancelled (`Ok`) or it cannot go on. The backend is flushed and closed either way. Boxed: as a public
 /// `async fn` it would have a whole peer compiled for this crate's unit tests, which start none.
@@ -21,17 +15,8 @@ pub fn run(
     backend: Arc<dyn Backend>,
     shutdown: CancellationToken,
 ) -> BoxFuture<'static, Result<(), PeerError>> {
-    run_with(config.into(), io, backend, shutdown)
-}
-
-pub(crate) fn run_with(
-    settings: Settings,
-    io: Io,
-    backend: Arc<dyn Backend>,
-    shutdown: CancellationToken,
-) -> BoxFuture<'static, Result<(), PeerError>> {
     Box::pin(async move {
-        let ended = Session::new(settings, io, shutdown).run(Arc::clone(&backend)).await;
+        let ended = Session::new(config, io, shutdown).run(Arc::clone(&backend)).await;
         // This is the last chance to save the rows of a deleted database.
         let _ = backend.check_disk();
         backend.close();

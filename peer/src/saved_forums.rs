@@ -1,7 +1,7 @@
 //! Reads the forums that a peer has saved in its folder `forgotten`, for `hubctl archive reclaim` and for the hubs' status.
 //!
 //! hubctl asks for them as it asks for pieces of the archive, under reserved names that no SHA-256 will have. So hubs pass the questions
-//! on unchanged, and a peer of an earlier version answers that it has no such piece.
+//! on unchanged.
 
 use std::{
     collections::{BTreeSet, VecDeque},

@@ -13,9 +13,9 @@ use crate::{
         embedded::{EmbeddedBackend, EmbeddedConfig, is_format_1, set_aside},
         php::{Database, PATIENCE, PhpBackend, note_filled, note_whether_filled, outdated},
     },
-    config::{Config, NotesCheck, Settings},
+    config::{Config, NotesCheck},
     io::Io,
-    run::run_with,
+    run::run,
     standing::Standing,
 };
 
@@ -26,26 +26,14 @@ pub fn serve<'a>(
     io: &'a dyn Fn() -> Io,
     shutdown: &'a CancellationToken,
 ) -> LocalBoxFuture<'a, anyhow::Result<()>> {
-    Settings::from(config.clone()).serve(io, shutdown)
-}
-
-impl Settings {
-    /// Like [`serve`].
-    pub fn serve<'a>(
-        self,
-        io: &'a dyn Fn() -> Io,
-        shutdown: &'a CancellationToken,
-    ) -> LocalBoxFuture<'a, anyhow::Result<()>> {
-        Box::pin(serve_until(self, io, shutdown))
-    }
+    Box::pin(serve_until(config, io, shutdown))
 }
 
 async fn serve_until(
-    settings: Settings,
+    config: &Config,
     io: &dyn Fn() -> Io,
     shutdown: &CancellationToken,
 ) -> anyhow::Result<()> {
-    let config = &settings.config;
     tracing::info!(version = env!("CARGO_PKG_VERSION"), data = %config.data_dir.display(), "peer starting");
     let had_data = Standing::load(&config.data_dir).is_some_and(|standing| standing.kept_bytes > 0);
     if had_data && !config.data_dir.join("loop.sqlite3").exists() {
@@ -59,7 +47,7 @@ async fn serve_until(
              peer then gets its forums from the hubs again"
         );
     }
-    while let Some(damage) = live(settings.clone(), io(), shutdown).await? {
+    while let Some(damage) = live(config.clone(), io(), shutdown).await? {
         let aside = set_aside(&config.data_dir, "damaged")?.unwrap_or_default();
         tracing::error!(
             damage, aside = %aside.display(),
@@ -71,16 +59,8 @@ async fn serve_until(
     Ok(())
 }
 
-/// Runs until `shutdown`, or until the database turns out to be damaged. Returns that damage, and leaves the database where it is.
-pub fn serve_until_damaged<'a>(
-    config: &'a Config,
-    io: Io,
-    shutdown: &'a CancellationToken,
-) -> LocalBoxFuture<'a, anyhow::Result<Option<String>>> {
-    Box::pin(live(config.clone().into(), io, shutdown))
-}
-
-/// Like [`serve_until_damaged`], for the peer in a hub's own process.
+/// Runs the peer in a hub's own process until `shutdown`, or until the database turns out to be damaged. Returns that damage, and
+/// leaves the database where it is.
 pub fn serve_anchor(
     config: Config,
     io: Io,
@@ -89,22 +69,21 @@ pub fn serve_anchor(
     shutdown: &CancellationToken,
 ) -> LocalBoxFuture<'_, anyhow::Result<Option<String>>> {
     Box::pin(live(
-        Settings { direct_reads: Some(direct_reads), notes_check: Some(notes_check), ..config.into() },
+        Config { direct_reads: Some(direct_reads), notes_check: Some(notes_check), ..config },
         io,
         shutdown,
     ))
 }
 
 /// One life. `Some`: its database is damaged, and how.
-async fn live(settings: Settings, io: Io, shutdown: &CancellationToken) -> anyhow::Result<Option<String>> {
-    let config = &settings.config;
-    let backend = match opened(config, shutdown).await {
+async fn live(config: Config, io: Io, shutdown: &CancellationToken) -> anyhow::Result<Option<String>> {
+    let backend = match opened(&config, shutdown).await {
         Ok(Some(backend)) => Arc::new(backend),
         Ok(None) => return Ok(None),
         Err(BackendError::Damaged(damage)) => return Ok(Some(damage)),
         Err(error) => return Err(error.into()),
     };
-    if settings.direct_reads.is_some() {
+    if config.direct_reads.is_some() {
         backend.allow_gathering();
     }
     let ended = match config.php() {
@@ -114,7 +93,7 @@ async fn live(settings: Settings, io: Io, shutdown: &CancellationToken) -> anyho
             {
                 tracing::warn!(%trouble, "cannot tell whether AtomJump's tables still have messages");
             }
-            run_with(settings.clone(), io, backend.clone(), shutdown.clone()).await
+            run(config.clone(), io, backend.clone(), shutdown.clone()).await
         }
         Some((server, database)) => {
             if let Some(said) = config.server_dir.as_deref().and_then(outdated) {
@@ -123,7 +102,7 @@ async fn live(settings: Settings, io: Io, shutdown: &CancellationToken) -> anyho
             let (dir, plugins) = (&config.data_dir, config.serve_plugins);
             let php = PhpBackend::start(dir, backend.clone(), server, database, PATIENCE, plugins).await?;
             note_filled(dir, database).with_context(|| format!("data folder {}", dir.display()))?;
-            let ended = run_with(settings.clone(), io, php.clone(), shutdown.clone()).await;
+            let ended = run(config.clone(), io, php.clone(), shutdown.clone()).await;
             php.finish().await;
             ended
         }

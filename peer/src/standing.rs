@@ -84,13 +84,8 @@ struct Told {
 }
 
 impl Teller {
-    /// For a peer that begins in the data folder `dir`.
-    pub fn new(dir: &Path, clock: &Io) -> Self {
-        Self::with_limit(dir, clock, 0)
-    }
-
-    /// The same with a monthly limit of traffic; 0: none.
-    pub(crate) fn with_limit(dir: &Path, clock: &Io, monthly_bytes: u64) -> Self {
+    /// Begins to tell of a peer in the data folder `dir`. `monthly_bytes` is its limit of traffic, or 0 if it has none.
+    pub fn new(dir: &Path, clock: &Io, monthly_bytes: u64) -> Self {
         let before = Standing::load(dir).unwrap_or_default();
         let standing = Standing { hub: None, since_ms: clock.now_ms(), trouble: None, ..before };
         let mut given = Contribution::load(dir);
@@ -268,7 +263,7 @@ mod tests {
                 Box::pin(async move { near.ok_or_else(|| std::io::Error::other("nobody is there")) });
             dialled
         }));
-        let teller = Teller::new(dir.path(), &outside);
+        let teller = Teller::new(dir.path(), &outside, 0);
         let counted = teller.counting(outside.clone());
         let (mut near, mut far) = (counted.dial("hub:1".into()).await.unwrap(), far);
         near.write_all(b"hello").await.unwrap();
@@ -285,7 +280,7 @@ mod tests {
         teller.parted("it has gone");
         let told = Standing::load(dir.path()).unwrap();
         assert_eq!((told.hub, told.trouble.as_deref()), (None, Some("it has gone")));
-        Teller::new(dir.path(), &outside);
+        Teller::new(dir.path(), &outside, 0);
         let next = Standing::load(dir.path()).unwrap();
         assert_eq!((next.trouble, next.received, next.sent), (None, 2, 5), "the process after it");
     }
@@ -294,7 +289,7 @@ mod tests {
     async fn only_connected_time_counts_and_a_restart_keeps_it() {
         let (dir, minute) = (tempfile::tempdir().unwrap(), Duration::from_secs(60));
         for _ in 0..2 {
-            let teller = Teller::new(dir.path(), &Io::system());
+            let teller = Teller::new(dir.path(), &Io::system(), 0);
             sleep(minute).await;
             teller.connected("hub:1");
             sleep(minute * 2).await;

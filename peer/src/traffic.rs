@@ -26,7 +26,6 @@ const OVERDRAFT_BYTES: u64 = 256 << 10;
 /// The traffic of one month.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct MonthlyTraffic {
     /// Received and sent.
     pub bytes: u64,

@@ -15,6 +15,7 @@ pub mod disk_space;
 pub mod exposure;
 pub mod extension;
 pub mod folder_lock;
+pub mod hello;
 pub mod hub_folder;
 pub mod ids;
 pub mod import_file;

@@ -249,7 +249,7 @@ fn pages_of_options_are_made_of_what_the_programs_take() {
     };
     let hub = loop_hub::config::Options::augment_args(clap::Command::new("loop-hub"));
     let hub = page(&intro("loop-hub", "LOOP_HUB_NODE_ID", "node-id"), &hub);
-    let peer = loop_peer::config::Arguments::augment_args(clap::Command::new("loop-peer"));
+    let peer = loop_peer::config::Flags::augment_args(clap::Command::new("loop-peer"));
     let peer = page(&intro("loop-peer", "LOOP_PEER_MAX_FORUMS", "max-forums"), &peer);
     expect_file!["../../docs/reference/hub-options.md"].assert_eq(&hub);
     expect_file!["../../docs/reference/peer-options.md"].assert_eq(&peer);
@@ -271,7 +271,7 @@ fn containers_are_made_of_packages_that_exist_and_start_programs_as_these_unders
         let program = clap::Command::new("any");
         let program = match words[0].as_str() {
             "loop-hub" => loop_hub::config::Options::augment_args(program),
-            "loop-peer" => loop_peer::config::Arguments::augment_args(program),
+            "loop-peer" => loop_peer::config::Flags::augment_args(program),
             other => panic!("there is no {other}"),
         };
         program.try_get_matches_from(words).expect("what the program understands");
@@ -307,7 +307,7 @@ fn configuration_files_in_documents_are_read() {
         std::fs::write(&path, &block.text).expect("a file");
         let read = if block.text.lines().next().is_some_and(|first| first.contains("peer.toml")) {
             let flags = loop_peer::config::Flags { config: Some(path.clone()), ..Default::default() };
-            loop_peer::config::Settings::read(flags.into(), "attic").map(drop).map_err(|no| no.to_string())
+            loop_peer::config::Config::read(flags, "attic").map(drop).map_err(|no| no.to_string())
         } else {
             loop_hub::config::Options::from_file(&path).map(drop).map_err(|no| no.to_string())
         };

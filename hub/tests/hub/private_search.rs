@@ -10,7 +10,7 @@ use std::{
 use loop_atomjump::find::Sought;
 use loop_hub::{config::Options, environment::Environment};
 use loop_net::io::Io;
-use loop_proto::v1::{self, Capability, fact, record, rows_request::Kind};
+use loop_proto::v1::{self, fact, record, rows_request::Kind};
 use parking_lot::Mutex;
 use prost::Message;
 use serde_json::Value;
@@ -80,8 +80,7 @@ async fn start(
     let answering = replica.clone();
     let answers: Answers = Arc::new(move |kind| answering.lock().answer(kind));
     let storing = replica.clone();
-    let capabilities = vec![Capability::NormalizedSearch.into(), Capability::SearchIndex.into()];
-    let hello = v1::Hello { capabilities, ..Default::default() };
+    let hello = v1::Hello::current();
     let volunteer =
         Volunteer::join_as(&hub, "vera", hello, answers, Box::new(move |batch| storing.lock().store(batch)))
             .await;

@@ -58,7 +58,7 @@ impl Keeper {
             Kind::Content(part) => {
                 let file = files.get(&part.sha256).cloned().map(changed).unwrap_or_default();
                 let offset = (part.offset as usize).min(file.len());
-                let content = file[offset..(offset + PIECE_BYTES_MAX).min(file.len())].to_vec().into();
+                let content = file[offset..(offset + part.length as usize).min(file.len())].to_vec().into();
                 v1::RowsReply { content, ..Default::default() }
             }
             _ => v1::RowsReply { refused: true, ..Default::default() },

@@ -29,6 +29,7 @@ use loop_net::{
 use loop_proto::{
     content::HASH_BYTES,
     credentials::{VERSION, with_join_token, with_peer},
+    hello::TOO_OLD,
     v1::{self, peer_service_client::PeerServiceClient, peer_to_hub},
 };
 use tokio::{net::TcpStream, process::Command, time::timeout};
@@ -133,11 +134,48 @@ async fn who_shows_a_token_or_a_secret_is_who_it_says_and_has_so_many_calls() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_peer_of_release_0_4_0_is_told_to_upgrade_and_is_served_once_it_has() {
+    let folder = tempfile::tempdir().unwrap();
+    let hub = LoneHub::start(folder.path()).await;
+    let mut client = PeerServiceClient::new(hub.channel());
+    let secret = [5; 32];
+    let join = v1::JoinRequest { name: "attic".into(), secret: secret.to_vec().into(), ..Default::default() };
+    let peer_id = eventually(|| {
+        let mut client = client.clone();
+        let request = with_join_token(join.clone(), TOKEN);
+        async move {
+            client.join(request).await.map(|reply| reply.into_inner().peer_id).map_err(|no| no.to_string())
+        }
+    })
+    .await;
+    let greeting = |hello| {
+        let hello = v1::PeerToHub { kind: Some(peer_to_hub::Kind::Hello(hello)) };
+        with_peer(stream::iter([hello]).chain(stream::pending()), peer_id, &secret)
+    };
+    let is_reported = async || {
+        let notes = hub.admin().status().await.unwrap().health.unwrap().notes;
+        notes.iter().any(|note| note.contains("attic") && note.contains(TOO_OLD))
+    };
+
+    let old = v1::Hello { version: "0.4.0".into(), ..v1::Hello::current() };
+    let refusal = client.work(greeting(old)).await.unwrap_err();
+    assert_eq!((refusal.code(), refusal.message()), (Code::FailedPrecondition, TOO_OLD));
+    assert!(is_reported().await);
+
+    let mut heard = client.work(greeting(v1::Hello::current())).await.unwrap().into_inner();
+    let first = heard.message().await.unwrap().unwrap().kind;
+    assert!(matches!(first, Some(v1::hub_to_peer::Kind::Welcome(_))), "{first:?}");
+    assert!(!is_reported().await);
+    drop(heard);
+    hub.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_peer_that_goes_by_another_name_and_network_since_is_known_by_them() {
     let folder = tempfile::tempdir().unwrap();
     let hub = LoneHub::start(folder.path()).await;
     let attic = Volunteer::join(&hub, "attic").await;
-    let hello = v1::Hello { name: "cellar".into(), network: "home".into(), ..Default::default() };
+    let hello = v1::Hello { name: "cellar".into(), network: "home".into(), ..v1::Hello::current() };
     let hello = v1::PeerToHub { kind: Some(v1::peer_to_hub::Kind::Hello(hello)) };
     let says = stream::iter([hello]).chain(stream::pending());
     let _stays =
@@ -208,7 +246,7 @@ async fn a_peer_that_reports_digests_without_end_is_held_back() {
     let hub = LoneHub::start(folder.path()).await;
     let attic = Volunteer::join(&hub, "attic").await;
     let says = |kind| v1::PeerToHub { kind: Some(kind) };
-    let hello = says(peer_to_hub::Kind::Hello(v1::Hello::default()));
+    let hello = says(peer_to_hub::Kind::Hello(v1::Hello::current()));
     let digest = vec![0; HASH_BYTES].into();
     let report = v1::AuditReport { forum_id: 1, record_id: 1, digest, ..Default::default() };
     let reports = stream::iter(repeat_n(says(peer_to_hub::Kind::Audit(report)), 10_000));

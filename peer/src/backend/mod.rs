@@ -42,13 +42,9 @@ pub struct Work {
 
 /// Which names of a forum are asked for.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Names {
     /// All, unless that would take long.
-    AllIfFew {
-        /// The asker has little room for windows. The embedded backend answers the same either way.
-        is_crowded: bool,
-    },
+    AllIfFew,
     /// Those that look like this one.
     Like(String),
 }
@@ -206,22 +202,14 @@ pub trait Backend: Send + Sync + 'static {
     fn forum_rows_by_id(&self, forum: ForumId, after: u32, limit: usize) -> Result<ForumPage, BackendError>;
 
     /// Who uses which name in the active messages older than `before`, by their first message; no more than [`PAGE_BYTES_MAX`] of them.
-    fn names_before(
+    /// It returns `None` if there are too many for [`Names::AllIfFew`].
+    fn older_names(
         &self,
         _forum: ForumId,
         _before: (u64, u32),
-    ) -> Result<Vec<v1::NameHolder>, BackendError> {
-        Err(BackendError::Unavailable("this backend does not list names"))
-    }
-
-    /// The same at a cost that does not grow with the forum. `None`: there are too many for [`Names::AllIfFew`].
-    fn older_names(
-        &self,
-        forum: ForumId,
-        before: (u64, u32),
         _which: &Names,
     ) -> Result<Option<Vec<v1::NameHolder>>, BackendError> {
-        self.names_before(forum, before).map(Some)
+        Err(BackendError::Unavailable("this backend does not list names"))
     }
 
     /// A user's row from what is applied.

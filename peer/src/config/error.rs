@@ -39,6 +39,9 @@ pub enum ConfigError {
          there, or ask the hubs' operator for a join code. If you have a shortened link, open it in a browser, and copy the code there"
     )]
     Plaintext(String),
+    /// The join token is a link that is no invitation.
+    #[error("--join-token: {0}")]
+    WrongLink(String),
     /// A join code with a mistake.
     #[error(transparent)]
     JoinCode(#[from] Mistyped),

@@ -10,7 +10,7 @@ use serde::Deserialize;
 
 use super::{
     error::ConfigError,
-    flags::{Arguments, Executor, Flags},
+    flags::{Executor, Flags},
 };
 use crate::{limits::Size, quiet_hours::QuietHours};
 
@@ -60,7 +60,7 @@ pub struct File {
 pub fn read_file(path: &Path) -> Result<(File, Vec<String>), ConfigError> {
     let text = settings::read_text(path)
         .map_err(|error| ConfigError::Unreadable { path: path.into(), reason: error.to_string() })?;
-    let file = settings::from_toml::<File, Arguments>(&text, Flags::KEPT_EMPTY)
+    let file = settings::from_toml::<File, Flags>(&text, Flags::KEPT_EMPTY)
         .map_err(|error| ConfigError::File { path: path.into(), reason: error.to_string() })?;
     Ok((file, old_spellings(path, &text)))
 }

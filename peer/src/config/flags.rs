@@ -72,6 +72,10 @@ pub struct Flags {
     /// [default: no limit].
     #[arg(long, env = "LOOP_PEER_MAX_BANDWIDTH", value_name = "SIZE", help_heading = GIVES)]
     pub max_bandwidth: Option<Size>,
+    /// Maximum traffic with the hubs in a calendar month (UTC), in both directions together, such as 50G. At
+    /// this limit, the peer pauses until the next month [default: no limit].
+    #[arg(long, env = "LOOP_PEER_MAX_TRAFFIC", value_name = "SIZE", help_heading = GIVES)]
+    pub max_traffic: Option<Size>,
     /// Hours in which copying forums uses only 16K per second, so that you have the connection to yourself;
     /// new messages are still handled. With your time zone: "18:00-23:00 Europe/Berlin" [default: none].
     #[arg(long, env = "LOOP_PEER_QUIET_HOURS", value_name = "HOURS", value_parser = QuietHours::read, help_heading = GIVES)]
@@ -124,25 +128,6 @@ pub struct Flags {
     /// Trace one in this many writes, the same as on the hubs [default: 1].
     #[arg(long, env = "LOOP_PEER_OTLP_ONE_IN", value_name = "COUNT", help_heading = TRACES)]
     pub otlp_one_in: Option<NonZeroU32>,
-}
-
-/// All that `loop-peer` takes. Programs may name every field of [`Flags`], so new flags are added here.
-#[derive(Args, Clone, Default)]
-#[non_exhaustive]
-pub struct Arguments {
-    /// The flags of release 0.2.0.
-    #[command(flatten)]
-    pub flags: Flags,
-    /// Maximum traffic with the hubs in a calendar month (UTC), in both directions together, such as 50G. At
-    /// this limit, the peer pauses until the next month [default: no limit].
-    #[arg(long, env = "LOOP_PEER_MAX_TRAFFIC", value_name = "SIZE", help_heading = GIVES)]
-    pub max_traffic: Option<Size>,
-}
-
-impl From<Flags> for Arguments {
-    fn from(flags: Flags) -> Self {
-        Self { flags, max_traffic: None }
-    }
 }
 
 impl Flags {

@@ -22,8 +22,8 @@ use crate::{
     php_place::{DatabaseUrl, Fpm, PhpPlace, PhpUrl},
 };
 pub use error::ConfigError;
-use file::{File, read_file};
-pub use flags::{Arguments, Executor, Flags};
+use file::read_file;
+pub use flags::{Executor, Flags};
 pub use hubs::{HUBS_MAX, HubAddr, JoinToken, KeptHubs, TOKEN_BYTES_MAX};
 use hubs::{kept_hubs, named_host, taken_apart};
 
@@ -57,6 +57,8 @@ pub struct Config {
     pub cache_bytes: u64,
     /// What this machine gives.
     pub limits: Limits,
+    /// The peer pauses after so many bytes to and from the hubs in a calendar month. 0 means no limit.
+    pub monthly_bytes: u64,
     /// What executes.
     pub backend: Executor,
     /// The volunteer's own AtomJump server.
@@ -75,20 +77,10 @@ pub struct Config {
     pub insecure_plaintext: bool,
     /// What still works and should be written differently; to be shown, never acted on.
     pub warnings: Vec<String>,
-}
-
-/// All that `loop-peer` is set to. Programs may name every field of [`Config`], so new settings are added here.
-#[derive(Clone, Debug)]
-#[non_exhaustive]
-pub struct Settings {
-    /// The settings of release 0.2.0.
-    pub config: Config,
-    /// Bytes to and from the hubs in a calendar month, after which the peer pauses; 0: no limit.
-    pub monthly_bytes: u64,
-    /// Only an anchor has this: the way by which its hub reads from it.
-    pub(crate) direct_reads: Option<DirectReads>,
-    /// Only an anchor has this too.
-    pub(crate) notes_check: Option<NotesCheck>,
+    /// An anchor's hub reads from it by this way. Other peers have none.
+    pub direct_reads: Option<DirectReads>,
+    /// An anchor checks its hub's notes with this. Other peers have none.
+    pub notes_check: Option<NotesCheck>,
 }
 
 /// Checks the files that a hub keeps in its anchor's folder, and returns whether it has written one again. It may wait for the disk.
@@ -107,53 +99,11 @@ impl std::fmt::Debug for NotesCheck {
     }
 }
 
-impl From<Config> for Settings {
-    fn from(config: Config) -> Self {
-        Self { config, monthly_bytes: 0, direct_reads: None, notes_check: None }
-    }
-}
-
-impl Settings {
-    /// Like [`Config::read`].
-    pub fn read(Arguments { flags, max_traffic }: Arguments, machine: &str) -> Result<Self, ConfigError> {
-        let (file, warnings) = flags.config.as_deref().map(read_file).transpose()?.unwrap_or_default();
-        let monthly_bytes = max_traffic.or(file.max_traffic).map_or(0, |size| size.0);
-        Ok(Self {
-            config: Config::merge(flags, file, warnings, machine)?,
-            monthly_bytes,
-            direct_reads: None,
-            notes_check: None,
-        })
-    }
-
-    /// Like [`Config::check_units`].
-    pub fn check_units(&self) -> Result<(), ConfigError> {
-        if (1..16 << 10).contains(&self.monthly_bytes) {
-            return Err(ConfigError::NoUnit("--max-traffic", self.monthly_bytes));
-        }
-        self.config.check_units()
-    }
-
-    /// Like [`Config::print`].
-    pub fn print(&self) -> String {
-        format!("{}max-traffic = {}\n", self.config.print(), self.monthly_bytes)
-    }
-}
-
 impl Config {
     /// Flags (with the environment behind them), else the file they name, else defaults. `machine` is the name to use
-    /// when none is given. A file with a setting that only [`Settings`] can hold is refused.
+    /// when none is given.
     pub fn read(flags: Flags, machine: &str) -> Result<Self, ConfigError> {
-        let path = flags.config.clone().unwrap_or_default();
-        match Settings::read(flags.into(), machine)? {
-            Settings { config, monthly_bytes: 0, .. } => Ok(config),
-            _ => {
-                Err(ConfigError::File { path, reason: "this program cannot apply `max-traffic`".to_owned() })
-            }
-        }
-    }
-
-    fn merge(flags: Flags, file: File, warnings: Vec<String>, machine: &str) -> Result<Self, ConfigError> {
+        let (file, warnings) = flags.config.as_deref().map(read_file).transpose()?.unwrap_or_default();
         let mut hubs = if flags.hub.is_empty() { file.hub } else { flags.hub };
         let mut handed_out = flags.join_token.or(file.join_token).as_deref().map(token::read).transpose()?;
         if let Some((named, token)) = handed_out.as_deref().filter(|_| hubs.is_empty()).and_then(taken_apart)
@@ -195,6 +145,7 @@ impl Config {
         let config = Self {
             cache_bytes: if limits.memory_bytes == 0 { u64::MAX } else { limits.memory_bytes / 4 },
             limits,
+            monthly_bytes: size(flags.max_traffic, file.max_traffic),
             backend: flags.backend.or(file.backend).unwrap_or_default(),
             php_place: php_place(fpm, php_url, server_dir.as_deref())?,
             server_dir,
@@ -214,6 +165,8 @@ impl Config {
             log: flags.log.or(file.log).unwrap_or_else(|| "info".to_owned()),
             insecure_plaintext,
             warnings,
+            direct_reads: None,
+            notes_check: None,
         };
         config.validate()?;
         Ok(config)
@@ -254,6 +207,7 @@ impl Config {
     pub fn check_units(&self) -> Result<(), ConfigError> {
         let limits = &self.limits;
         let sizes = [
+            ("--max-traffic", self.monthly_bytes, 16 << 10),
             ("--max-disk", limits.disk_bytes, 1 << 20),
             ("--max-memory", limits.memory_bytes, 1 << 20),
             ("--max-forum-size", limits.forum_bytes, 16 << 10),
@@ -290,6 +244,7 @@ impl Config {
             min_free: Option<u64>,
             max_memory: u64,
             max_bandwidth: u64,
+            max_traffic: u64,
             quiet_hours: Option<String>,
             max_forums: u32,
             max_forum_size: u64,
@@ -322,6 +277,7 @@ impl Config {
             min_free: self.limits.free_bytes,
             max_memory: self.limits.memory_bytes,
             max_bandwidth: self.limits.bytes_per_second,
+            max_traffic: self.monthly_bytes,
             quiet_hours: self.limits.quiet_hours.map(|hours| hours.to_string()),
             max_forums: self.limits.forums,
             max_forum_size: self.limits.forum_bytes,
@@ -575,7 +531,7 @@ mod tests {
         let printed = config.print();
         assert!(printed.contains("***") && !printed.contains("hush"));
         assert!(!format!("{config:?}").contains("hush"));
-        assert!(toml::from_str::<File>(&printed).is_ok());
+        assert!(toml::from_str::<file::File>(&printed).is_ok());
     }
 
     #[test]

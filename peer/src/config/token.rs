@@ -10,8 +10,7 @@ use super::{error::ConfigError, hubs::JoinToken};
 /// Returns the text as the hubs have handed it out.
 pub fn read(pasted: &str) -> Result<String, ConfigError> {
     match wrong_link(pasted) {
-        // The released enum cannot get a new variant. This one prints a source and a reason.
-        Some(why) => Err(ConfigError::File { path: "--join-token".into(), reason: why.to_owned() }),
+        Some(why) => Err(ConfigError::WrongLink(why.to_owned())),
         None => Ok(restore(pasted)?),
     }
 }

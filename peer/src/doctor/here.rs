@@ -19,7 +19,7 @@ use crate::{
 const LOOKS_WITHIN: Duration = Duration::from_secs(10);
 
 /// What was found, and who this peer is if it has joined.
-pub fn look(config: &Config, monthly_bytes: u64, io: &Io) -> (Vec<Finding>, Option<(PeerId, PeerSecret)>) {
+pub fn look(config: &Config, io: &Io) -> (Vec<Finding>, Option<(PeerId, PeerSecret)>) {
     let dir = &config.data_dir;
     let folder = Folder::look(dir);
     let (disk, short_of) = ((io.disk_space)(&folder.there), shortages(&folder.there));
@@ -29,7 +29,8 @@ pub fn look(config: &Config, monthly_bytes: u64, io: &Io) -> (Vec<Finding>, Opti
     );
     found.extend(short_of.into_iter().map(Finding::Shortage));
     let (in_use, now_ms) = (is_in_use(dir), io.net.now_ms());
-    let traffic = Contribution::load(dir).traffic_at(now_ms, matches!(in_use, Ok(true)), monthly_bytes);
+    let traffic =
+        Contribution::load(dir).traffic_at(now_ms, matches!(in_use, Ok(true)), config.monthly_bytes);
     found.extend(traffic.warning().map(|warning| Finding::Traffic { warning, is_spent: traffic.is_spent() }));
     let (whose, member) = match Identity::load(dir) {
         Ok(Some(Identity { peer_id: Some(id), secret, .. })) => {

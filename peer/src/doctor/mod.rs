@@ -15,23 +15,12 @@ use loop_net::{
 use self::finding::Finding;
 use crate::{
     backend::php::{Database, check},
-    config::{Config, Settings},
+    config::Config,
     io::Io,
 };
 
 /// Looks at this machine, and at the way to each hub.
 pub async fn examine(config: &Config, io: &Io) -> Report {
-    look(config, 0, io).await
-}
-
-impl Settings {
-    /// Like [`examine`].
-    pub async fn examine(&self, io: &Io) -> Report {
-        look(&self.config, self.monthly_bytes, io).await
-    }
-}
-
-async fn look(config: &Config, monthly_bytes: u64, io: &Io) -> Report {
     let mut report = Report::default();
     // All later checks would take data that cannot be reached for lost.
     if let Err(obstacle) = paths::PEER.check(&config.data_dir, Need::Write) {
@@ -43,7 +32,7 @@ async fn look(config: &Config, monthly_bytes: u64, io: &Io) -> Report {
         report.add(None, Line::note("earlier data", absence.cause, absence.remedy));
     }
 
-    let (mut found, member) = here::look(config, monthly_bytes, io);
+    let (mut found, member) = here::look(config, io);
     if let Some((server, database)) = config.php() {
         let looked =
             check(&Database::new(database.clone()), Some(server), config.server_dir.as_deref()).await;

@@ -92,8 +92,8 @@ pub enum Wanted {
         forum: ForumId,
         /// Only in those older than this time and id.
         before: (u64, u32),
-        /// Which of them; `None`: as many as fit.
-        which: Option<Names>,
+        /// Which of them.
+        which: Names,
     },
     /// A user.
     User(u32),
@@ -241,7 +241,7 @@ pub fn read(asked: v1::RowsRequest) -> Result<Read, Malformed> {
         Some(v1::rows_request::Kind::Content(part)) => {
             let hash = published(&part.sha256, part.size, part.offset, &part.path)?;
             let v1::ContentPart { size, offset, path, length, .. } = part;
-            // A hub that names no length is of an earlier version.
+            // A request without a length gets the largest piece.
             let length = if length == 0 { PIECE_BYTES_MAX } else { PIECE_BYTES_MAX.min(length as usize) };
             Wanted::Part(ContentPart { hash, size, offset, length, path })
         }
@@ -256,8 +256,7 @@ pub fn read(asked: v1::RowsRequest) -> Result<Read, Malformed> {
         Some(v1::rows_request::Kind::Names(asked)) => {
             let forum = ForumId::new(asked.forum_id).ok_or(Malformed("names of no forum are asked for"))?;
             let before = asked.before.unwrap_or_default();
-            let all = asked.only_if_few.then_some(Names::AllIfFew { is_crowded: asked.is_crowded });
-            let which = asked.name.map(Names::Like).or(all);
+            let which = asked.name.map_or(Names::AllIfFew, Names::Like);
             Wanted::Names { forum, before: (before.shouted_at_s, before.id), which }
         }
         Some(v1::rows_request::Kind::IndexCheck(check)) => {
@@ -297,7 +296,8 @@ fn forum_rows(asked: v1::ForumRows) -> Result<Wanted, Malformed> {
             let v1::ForumRows { all_holders, holders_of, unsigned, .. } = asked;
             Wanted::Forum { forum, before, limit, extras: Extras { all_holders, holders_of, unsigned } }
         }
-        (None, text) => match Sought::read_as(text, asked.normalized) {
+        // A hub of release 1.0.0 may retry a search without normalising it, and would take a normalised answer for a lie.
+        (None, text) => match Sought::read(text).filter(|_| asked.normalized) {
             Some(sought) => Wanted::Found { forum, before, sought, limit },
             None => Wanted::Unknown,
         },
@@ -509,6 +509,7 @@ mod tests {
                 limit: u32::MAX,
                 after_id,
                 containing,
+                normalized: true,
                 ..Default::default()
             };
             let kind = Some(v1::rows_request::Kind::Forum(rows));
@@ -521,7 +522,7 @@ mod tests {
             asked(Some(0), "tea"),
             Wanted::ById { forum, after: 0, limit: 1000, even_if_outdated: false }
         );
-        let sought = Sought::read_as("Tea", false).unwrap();
+        let sought = Sought::read("Tea").unwrap();
         assert_eq!(asked(None, "Tea"), Wanted::Found { forum, before: Some((9, 2)), sought, limit: 1000 });
         // A newer hub may take longer ones.
         assert_eq!(asked(None, &"x".repeat(1000)), Wanted::Unknown);

@@ -23,7 +23,7 @@ impl Extras {
         let Some(below) = page.messages.last().map(|last| (last.shouted_at_s, last.id)) else {
             return Ok(page);
         };
-        let all = self.all_holders.then_some(Names::AllIfFew { is_crowded: false });
+        let all = self.all_holders.then_some(Names::AllIfFew);
         for which in all.into_iter().chain(self.holders_of.map(Names::Like)) {
             match backend.older_names(forum, below, &which) {
                 Ok(Some(names)) => {

@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use loop_proto::backoff::Backoff;
 use rand::{RngExt, SeedableRng, rngs::StdRng};
 use tokio::time::Instant;
 
@@ -15,9 +16,8 @@ use crate::{
 const LEARNT_MAX: usize = 16;
 /// The file is compared with the list in memory this often.
 const MENDED_EVERY: Duration = Duration::from_secs(5);
-const PAUSE_MIN: Duration = Duration::from_millis(100);
-const PAUSE_MAX: Duration = Duration::from_secs(10);
-/// At least so long, and half as long again at most, waits a peer that is refused for long.
+const PAUSE: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(10));
+/// A refused peer waits between 60 and 90 seconds.
 const PAUSE_OF_REFUSED: Duration = Duration::from_secs(60);
 /// Failures in a row that double the pause each, before whole rounds do: a hub that vanishes answers nobody, and all its
 /// peers wait for it equally long.
@@ -116,9 +116,9 @@ impl Hubs {
     /// over all hubs, so that peers cut off together do not come back together.
     pub fn pause(&mut self) -> Duration {
         let rounds = self.failures / u32::try_from(self.known().count()).unwrap_or(u32::MAX);
-        let doublings = rounds.max(self.failures.min(QUICK_DOUBLINGS)).min(10);
+        let doublings = rounds.max(self.failures.min(QUICK_DOUBLINGS));
         self.failures = self.failures.saturating_add(1);
-        let bound = PAUSE_MIN.saturating_mul(1 << doublings).min(PAUSE_MAX);
+        let bound = PAUSE.after(doublings.saturating_add(1));
         bound.mul_f64(self.rng.random::<f64>())
     }
 
@@ -206,11 +206,11 @@ mod tests {
     #[test]
     fn pauses_grow_to_ten_seconds_and_begin_anew_after_success() {
         let (_, mut hubs) = hubs(&["127.0.0.1:1"]);
-        assert!(hubs.pause() <= PAUSE_MIN);
+        assert!(hubs.pause() <= PAUSE.first);
         let longest = (0..200).map(|_| hubs.pause()).max().unwrap();
-        assert!(longest <= PAUSE_MAX && longest > Duration::from_secs(8), "{longest:?}");
+        assert!(longest <= PAUSE.longest && longest > Duration::from_secs(8), "{longest:?}");
         hubs.worked();
-        assert!(hubs.pause() <= PAUSE_MIN);
+        assert!(hubs.pause() <= PAUSE.first);
     }
 
     const CLUSTER: [&str; 3] = ["127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"];

@@ -43,7 +43,7 @@ mod work;
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use loop_net::{direct_reads::DirectReads, seldom::Seldom, traces::Traces};
+use loop_net::{seldom::Seldom, traces::Traces};
 use loop_proto::{ids::PeerId, v1};
 use parking_lot::Mutex;
 use rand::{RngExt, SeedableRng, rngs::StdRng};
@@ -55,7 +55,7 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{
     backend::{Backend, ROOM_EVERY},
-    config::{Config, HubAddr, NotesCheck, Settings},
+    config::{Config, HubAddr},
     error::PeerError,
     hubs_key::HubsKey,
     identity::{Identity, IdentityError, PeerSecret},
@@ -115,8 +115,6 @@ pub struct Session {
     teller: Arc<Teller>,
     /// Says to hubs which process this is.
     run_id: u64,
-    direct_reads: Option<DirectReads>,
-    notes_check: Option<NotesCheck>,
     /// A peer that has joined already was given a code with another key, and has not spent that code yet.
     has_new_key: bool,
     shutdown: CancellationToken,
@@ -124,19 +122,15 @@ pub struct Session {
 
 impl Session {
     /// Nothing is dialled yet.
-    pub fn new(
-        Settings { mut config, monthly_bytes, direct_reads, notes_check }: Settings,
-        io: Io,
-        shutdown: CancellationToken,
-    ) -> Self {
+    pub fn new(mut config: Config, io: Io, shutdown: CancellationToken) -> Self {
         // A session before this one may have learnt by which key the hubs are known since the configuration was read.
         config.hubs_key = config.hubs_key.and_then(|key| HubsKey::known(&config.data_dir, Some(key.given)));
         let mut rng = StdRng::from_seed(io.seed);
         let hubs = Hubs::new(&config, rng.random());
-        // Nought is that of a peer that does not say.
+        // Hubs take 0 for a missing id.
         let run_id = rng.random::<u64>().max(1);
         let plain = io.net.clone();
-        let teller = Arc::new(Teller::with_limit(&config.data_dir, &plain, monthly_bytes));
+        let teller = Arc::new(Teller::new(&config.data_dir, &plain, config.monthly_bytes));
         teller.note_limits(&config.limits, config.content_bytes);
         let io = secured(Io { net: teller.counting(io.net), ..io }, &config);
         Self {
@@ -147,8 +141,6 @@ impl Session {
             said: Seldom::default(),
             teller,
             run_id,
-            direct_reads,
-            notes_check,
             has_new_key: false,
             shutdown,
         }
@@ -265,7 +257,7 @@ impl Session {
             &self.config.data_dir,
             &transfer,
             reader.content().clone(),
-            self.notes_check.clone(),
+            self.config.notes_check.clone(),
             broken.clone(),
         );
         let (seeding, reports) = Seeding::new(Arc::clone(&transfer), broken);
@@ -455,7 +447,6 @@ impl Session {
             self.spend_code(hub, peer);
         }
         self.said = Seldom::default();
-        self.teller.note(|given| given.hub_reviews = Some(stream.welcome.reviews));
         self.teller.connected(hub.as_str());
         tracing::info!(hub = %stream.hub, addr = %hub, cursor, newest = stream.welcome.newest, "connected");
         peer.hub.send_replace(Some(Reached { addr: hub.clone(), pulse: stream.pulse.clone() }));
@@ -498,7 +489,7 @@ impl Session {
         }
         peer.mark.clear().map_err(PeerError::Checkpoints)?;
         let since = Instant::now();
-        let direct_reads = self.direct_reads.as_ref().map(|reads| reads.listen(self.run_id));
+        let direct_reads = self.config.direct_reads.as_ref().map(|reads| reads.listen(self.run_id));
         let mut worker = Worker::new(peer, &mut self.hubs, hub, &stream, cursor, direct_reads);
         let ended = worker.run(stream, broken, &self.shutdown).await;
         let well = worker.fed || since.elapsed() >= LIVED;

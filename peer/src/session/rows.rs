@@ -118,7 +118,7 @@ impl Reader {
         match wanted {
             Wanted::Forum { .. } | Wanted::ById { .. } | Wanted::User(_) => &self.page_turns,
             // A write waits for it, and it is short.
-            Wanted::Names { which: Some(Names::Like(_)), .. } => &self.page_turns,
+            Wanted::Names { which: Names::Like(_), .. } => &self.page_turns,
             Wanted::Found { .. } | Wanted::Matching { .. } | Wanted::Names { .. } => &self.search_turns,
             _ => &self.file_turns,
         }
@@ -198,11 +198,7 @@ impl Reader {
                 self.look(read).await
             }
             Wanted::Names { forum, before, which } => {
-                let read = move |backend: &dyn Backend| match which {
-                    Some(which) => backend.older_names(forum, before, &which),
-                    None => backend.names_before(forum, before).map(Some),
-                };
-                self.look(|backend| read(backend).map(names_reply)).await
+                self.look(move |backend| backend.older_names(forum, before, &which).map(names_reply)).await
             }
             Wanted::User(id) => {
                 let reply = |user| v1::RowsReply { user, ..Default::default() };

@@ -12,6 +12,7 @@ use std::{
 };
 
 use loop_net::private_file;
+use loop_proto::backoff::Backoff;
 use loop_proto::v1;
 use parking_lot::Mutex;
 use tokio::{sync::watch, time::sleep};
@@ -26,8 +27,7 @@ use crate::{
 
 /// Has the time of the newest scrub, so that a restart does not rewrite the database again.
 const FILE: &str = "scrubbed";
-const RETRY_MIN: Duration = Duration::from_millis(250);
-const RETRY_MAX: Duration = Duration::from_secs(600);
+const RETRY: Backoff = Backoff::new(Duration::from_millis(250), Duration::from_secs(600));
 
 /// The scrubs of one peer.
 pub struct Scrubbing {
@@ -82,17 +82,17 @@ impl Scrubbing {
     async fn run(self: Arc<Self>, transfer: Arc<CheckpointTransfer>, giving: Arc<CheckpointExport>) {
         let mut orders = self.order.subscribe();
         orders.mark_changed();
-        let mut pause = RETRY_MIN;
+        let mut pause = RETRY.first;
         while orders.changed().await.is_ok() {
             let Some(order) = *orders.borrow_and_update() else { continue };
             let _ =
                 transfer.backend.durable_changed().wait_for(|cursor| *cursor >= order.through_record).await;
             match self.scrub(order, &transfer, &giving).await {
-                Ok(()) => pause = RETRY_MIN,
+                Ok(()) => pause = RETRY.first,
                 Err(why) => {
                     tracing::info!(%why, "what was deleted is still in this peer's files; trying again");
                     sleep(pause).await;
-                    pause = (pause * 2).min(RETRY_MAX);
+                    pause = RETRY.next(pause);
                     orders.mark_changed();
                 }
             }

@@ -10,6 +10,7 @@ use std::{
     time::Duration,
 };
 
+use loop_proto::backoff::Backoff;
 use loop_proto::{
     ids::{ForumId, TaskId},
     v1,
@@ -32,8 +33,7 @@ use crate::{
 const AT_ONCE: usize = 2;
 /// Forums that may wait for their copies; more invitations are put off.
 pub const ORDERS_MAX: usize = 16;
-const RETRY_MIN: Duration = Duration::from_millis(100);
-const RETRY_MAX: Duration = Duration::from_secs(10);
+const RETRY: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(10));
 /// Copies of one order that may turn out damaged on the way before it is refused.
 const DAMAGED_MAX: u32 = 2;
 
@@ -215,7 +215,7 @@ impl Work {
 
     /// `None`: stopped, or the process is ending.
     async fn carry_out(&self, turns: &Semaphore) -> Option<Result> {
-        let (mut pause, mut damaged, mut turn) = (RETRY_MIN, 0, None);
+        let (mut pause, mut damaged, mut turn) = (RETRY.first, 0, None);
         loop {
             if turn.is_none() {
                 turn = tokio::select! {
@@ -243,14 +243,14 @@ impl Work {
                     "what came is not what was promised".to_owned()
                 }
                 Err(Failure::Broken { why, progressed }) => {
-                    pause = if progressed { RETRY_MIN } else { pause };
+                    pause = if progressed { RETRY.first } else { pause };
                     why
                 }
             };
             tracing::info!(forum = %self.forum, invitation = %self.invitation, why, "a copy is tried again");
             // Those who have the forum may never come back. A copy of which some has come keeps its turn for a while: many halves are of no
             // use, and the hubs give up what does not get on.
-            if pause == RETRY_MAX || self.gauge.total.load(Ordering::Relaxed) == 0 {
+            if pause == RETRY.longest || self.gauge.total.load(Ordering::Relaxed) == 0 {
                 turn = None;
             }
             tokio::select! {
@@ -258,7 +258,7 @@ impl Work {
                 () = self.stop.cancelled() => return None,
                 () = tokio::time::sleep(pause) => {}
             }
-            pause = (pause * 2).min(RETRY_MAX);
+            pause = RETRY.next(pause);
         }
     }
 

@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use loop_net::rtt::{self, RTT_MAX};
+use loop_proto::backoff::Backoff;
 use loop_proto::{
     ids::ForumId,
     limits::{MESSAGE_WITHIN, PEER_HEARTBEAT_MS},
@@ -17,10 +18,8 @@ const SILENT_HEARTBEATS: u32 = 4;
 /// Where the round trip is known, three of them replace one of these heartbeats: lost packets take round trips to resend, and a hub
 /// next door is left sooner.
 const SILENT_ROUND_TRIPS: u32 = 3;
-const RETRY_MIN: Duration = Duration::from_millis(20);
-const RETRY_MAX: Duration = Duration::from_secs(2);
-const RESEND_MIN: Duration = Duration::from_millis(5);
-const RESEND_MAX: Duration = Duration::from_millis(500);
+const RETRY: Backoff = Backoff::new(Duration::from_millis(20), Duration::from_secs(2));
+const RESEND: Backoff = Backoff::new(Duration::from_millis(5), Duration::from_millis(500));
 
 /// Something to come back to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -147,11 +146,10 @@ impl Timers {
 
     /// Puts something off, longer with each attempt from the first on.
     pub fn put_off(&mut self, what: Later, attempt: u32, now: Instant) {
-        let (least, most) = match what {
-            Later::Retry(_) => (RETRY_MIN, RETRY_MAX),
-            Later::Resend(_) => (RESEND_MIN, RESEND_MAX),
+        let pause = match what {
+            Later::Retry(_) => RETRY.after(attempt),
+            Later::Resend(_) => RESEND.after(attempt),
         };
-        let pause = least.saturating_mul(1 << attempt.saturating_sub(1).min(16)).min(most);
         self.later.insert((now + pause, what), ());
     }
 
@@ -277,10 +275,10 @@ mod tests {
         assert_eq!(timers.due(now), Some(Due::Heartbeat));
         timers.put_off(Later::Resend(forum(1)), 1, now);
         timers.put_off(Later::Resend(forum(2)), 40, now);
-        let soon = now + RESEND_MIN;
+        let soon = now + RESEND.first;
         assert_eq!(timers.due(soon), Some(Due::Later(Later::Resend(forum(1)))));
         assert_eq!(timers.due(soon), None);
-        assert_eq!(timers.next(), now + RESEND_MAX);
+        assert_eq!(timers.next(), now + RESEND.longest);
     }
 
     #[test]
@@ -289,9 +287,9 @@ mod tests {
         let mut timers = Timers::new(Duration::from_secs(60), now);
         assert_eq!(timers.due(now), Some(Due::Heartbeat));
         timers.put_off(Later::Retry(forum(1)), 0, now);
-        assert_eq!(timers.next(), now + RETRY_MIN);
-        assert_eq!(timers.due(now + RETRY_MIN), Some(Due::Later(Later::Retry(forum(1)))));
+        assert_eq!(timers.next(), now + RETRY.first);
+        assert_eq!(timers.due(now + RETRY.first), Some(Due::Later(Later::Retry(forum(1)))));
         timers.put_off(Later::Retry(forum(1)), 5, now);
-        assert_eq!(timers.next(), now + RETRY_MIN * 16);
+        assert_eq!(timers.next(), now + RETRY.first * 16);
     }
 }

@@ -253,9 +253,6 @@ impl<'a> Worker<'a> {
                 self.give(asked).await;
                 Ok(())
             }
-            Some(hub_to_peer::Kind::ContentKept(v1::ContentKept { sha256 })) => {
-                self.let_content_go(&v1::ContentKeptPage { sha256, ..Default::default() })
-            }
             Some(hub_to_peer::Kind::ContentKeptPage(page)) => self.let_content_go(&page),
             Some(hub_to_peer::Kind::FilesDeleted(deleted)) => {
                 let file =
@@ -268,8 +265,8 @@ impl<'a> Worker<'a> {
                 self.peer.scrubbing.order(order);
                 Ok(())
             }
-            // Unknown kinds are a newer hub's.
-            None => Ok(()),
+            // Unknown kinds are a newer hub's, and no supported hub sends the list of files in one message.
+            None | Some(hub_to_peer::Kind::ContentKept(_)) => Ok(()),
         }
     }
 
@@ -319,7 +316,7 @@ impl<'a> Worker<'a> {
                     self.push(Input::Tick).await?;
                     self.report_missing_files().await?;
                     self.report_returned_files().await?;
-                    if let Some(request) = self.peer.teller.take_request().filter(|_| self.welcome.reviews) {
+                    if let Some(request) = self.peer.teller.take_request() {
                         self.send(peer_to_hub::Kind::Review(request)).await?;
                     }
                 }

@@ -59,7 +59,12 @@ async fn sigterm_ends_it_cleanly_within_three_seconds_and_status_tells_how_far_i
     assert_eq!(told.await.unwrap(), ["READY=1\n", "WATCHDOG=1\n", "WATCHDOG=1\n"], "what systemd is told");
     let mut status = program(&dir);
     status.arg("status");
-    let status = text(&finished(status).await.stdout);
+    // The command waits in vain for the hub's review, and the hub keeps the connection alive meanwhile.
+    let keep_alive = async { while talk.next_of_note().await.is_some() {} };
+    let status = tokio::select! {
+        output = finished(status) => text(&output.stdout),
+        () = keep_alive => panic!("the peer has left its hub"),
+    };
     let connected = format!("runs, connected to {} for ", hub.addr);
     for part in [connected.as_str(), "used of 10.0 GB", "sent today"] {
         assert!(status.contains(part), "{part} in {status}");

@@ -23,7 +23,7 @@ fn sha256(bytes: &[u8]) -> bytes::Bytes {
     Sha256::digest(bytes).to_vec().into()
 }
 
-/// The question for a published file from `offset` on, as earlier versions ask it.
+/// The question for a published file from `offset` on, which names no length.
 fn part(file: &[u8], offset: u64) -> rows_request::Kind {
     part_of(file, offset, 0)
 }
@@ -110,7 +110,8 @@ async fn what_is_published_no_more_goes_and_what_has_just_come_stays() {
         let opened = std::fs::File::options().write(true).open(path(file)).unwrap();
         opened.set_modified(std::time::UNIX_EPOCH).unwrap();
     }
-    talk.say(hub_to_peer::Kind::ContentKept(v1::ContentKept { sha256: vec![sha256(b"kept")] })).await;
+    let page = v1::ContentKeptPage { sha256: vec![sha256(b"kept")], ..Default::default() };
+    talk.say(hub_to_peer::Kind::ContentKeptPage(page)).await;
     for _ in 0..3000 {
         if !path(b"old!").exists() {
             break;

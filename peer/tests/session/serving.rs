@@ -177,7 +177,13 @@ async fn a_forum_is_read_page_by_page() {
     let last = talk.rows().await;
     assert_eq!((texts(&last), last.complete, last.as_of), (vec!["three"], true, 4));
 
-    let containing = v1::ForumRows { forum_id: 7, limit: 2, containing: "T".into(), ..Default::default() };
+    let containing = v1::ForumRows {
+        forum_id: 7,
+        limit: 2,
+        containing: "T".into(),
+        normalized: true,
+        ..Default::default()
+    };
     talk.say(ask(5, 4, rows_request::Kind::Forum(containing))).await;
     let found = talk.rows().await;
     assert_eq!((texts(&found), found.as_of, &found.forum), (vec!["three", "two"], 4, &None));

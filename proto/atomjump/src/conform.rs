@@ -10,7 +10,6 @@ use loop_proto::{
 };
 
 use crate::{
-    annotations::Annotations,
     call::Call,
     endpoints::{
         hide,
@@ -184,34 +183,18 @@ pub fn removal(call: &Call, message: Going) -> Option<Kind> {
     (!only_typed).then_some(Kind::MessageRemoved(v1::MessageRemoved { id, forum_id }))
 }
 
-/// What may become of the message that the call goes on with, by whichever rules and whoever else has its author's name. None, if there is
+/// What may become of the message that the call goes on with, whoever else has its author's name. None, if there is
 /// nothing to be seen in it: that is hidden whatever was said before.
 pub fn drafts(call: &Call, session: Session<'_>) -> Vec<v1::MessageStored> {
     let Some(id) = call.open_message.filter(|_| !shout::says_nothing(&call.request.params)) else {
         return Vec::new();
     };
-    let by: Vec<_> =
-        call.request.edition().and_earlier().map(|rules| Draft::by(rules, call, session)).collect();
-    by.iter().flat_map(|draft| shout::markers().map(move |marker| draft.message(id, None, &marker))).collect()
+    let draft = Draft::of(call, session);
+    shout::markers().map(|marker| draft.message(id, None, &marker)).collect()
 }
 
 fn conform_shout(call: &Call, session: Session<'_>, claim: &Claim<'_>, extent: Extent) -> Result<(), Rule> {
-    let judged = conform_draft(call, session, claim, extent, &Draft::of(call, session));
-    // A volunteer's machine of an earlier version knows only earlier rules.
-    judged.or_else(|rule| {
-        let mut earlier =
-            call.request.edition().and_earlier().skip(1).map(|rules| Draft::by(rules, call, session));
-        ensure(earlier.any(|draft| conform_draft(call, session, claim, extent, &draft).is_ok()), rule)
-    })
-}
-
-fn conform_draft(
-    call: &Call,
-    session: Session<'_>,
-    claim: &Claim<'_>,
-    extent: Extent,
-    draft: &Draft<'_>,
-) -> Result<(), Rule> {
+    let draft = &Draft::of(call, session);
     ensure(is_change_of(draft, session, claim.session, extent), Rule::Session)?;
     let repeats = match claim.facts {
         [] => false,
@@ -264,12 +247,8 @@ fn check_message(
     let names = shout::markers().filter(|marker| is_by(&message.text, &draft.visible_name(marker)));
     let mut wrong = Rule::Text;
     for marker in names {
-        let mut expected = draft.message(id, group, &marker);
-        let texts = (std::mem::take(&mut expected.text), std::mem::take(&mut expected.html));
-        // A peer that knows no replies leaves the annotation out, and the hub completes it.
-        if texts.0 != message.text
-            || texts.1 != message.html && Annotations::split(&texts.1).0 != message.html
-        {
+        let expected = draft.message(id, group, &marker);
+        if expected.text != message.text || expected.html != message.html {
             continue;
         }
         wrong = Rule::Columns;
@@ -301,7 +280,7 @@ fn is_change_of(
 }
 
 /// Whether a text can begin with that name.
-pub(crate) fn is_by(text: &str, name: &str) -> bool {
+fn is_by(text: &str, name: &str) -> bool {
     text.strip_prefix(name).is_some_and(|rest| rest.starts_with(": "))
 }
 

@@ -7,7 +7,6 @@
 mod annotations;
 pub mod anonymize;
 mod call;
-mod completion;
 mod conform;
 pub mod dates;
 mod drafting;
@@ -46,7 +45,6 @@ mod whole;
 mod window;
 
 pub use call::{Call, Given};
-pub use completion::{Repetition, complete};
 pub use conform::{Claim, Extent, Going, Known, Rule, conform, drafts, going, removal};
 pub use drafting::{
     DraftRows, Fallback, RANK_MAX, Writer, draft, draft_private, hash_of_ascii_name, hash_of_posted_name,

@@ -3,8 +3,7 @@
 use std::collections::BTreeSet;
 
 use loop_atomjump::{
-    Call, Claim, Extent, Given, Going, Known, Repetition, Rule, Session, complete, conform, drafts, going,
-    removal, repeated_since,
+    Call, Claim, Extent, Given, Going, Known, Rule, Session, conform, drafts, going, removal, repeated_since,
 };
 use loop_proto::{
     breakage::{self, Breakage},
@@ -38,17 +37,6 @@ pub fn repeats(record: &Record, task: &TaskBody, facts: &[v1::Fact]) -> Vec<u32>
     hashes.into_iter().collect()
 }
 
-/// What a peer of an earlier version would have answered by the task's own rules: see [`complete`]. Only a hub asks this, before it
-/// proposes.
-pub fn completed(
-    record: &Record,
-    task: &TaskBody,
-    fact: &Kind,
-    repetition: Repetition<impl Fn(&v1::MessageStored) -> bool>,
-) -> Option<(v1::MessageStored, Option<String>)> {
-    complete(&call_of(record, task)?, Session::of(task.session.as_deref()), fact, repetition)
-}
-
 /// Returns the message of a task with the text that plugins have made of it. Only a hub asks this, before it proposes.
 pub fn changed_by_plugins(
     record: &Record,
@@ -56,13 +44,6 @@ pub fn changed_by_plugins(
     text: &str,
 ) -> Option<v1::MessageStored> {
     loop_atomjump::with_plugin_text(&call_of(record, record.task()?)?, message, text)
-}
-
-impl HubState {
-    /// Whether the same author has said the same in this forum just before this time.
-    pub fn was_said(&self, forum: ForumId, at: HubTime, message: &v1::MessageStored) -> bool {
-        self.last_said.has(forum, repeated_since(at.seconds()), &[last_said::hash(message)]) == Some(true)
-    }
 }
 
 /// The same as [`judge`] when the answer is applied: the log has a say, and what a message says has none.

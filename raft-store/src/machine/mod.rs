@@ -107,7 +107,7 @@ pub use inventory::PersonalData;
 pub use invitations::{Invitation, InvitationStatus};
 pub use join_codes::JoinCodes;
 pub use judge::changed_by_plugins;
-pub use judge::{completed, judge, repeats};
+pub use judge::{judge, repeats};
 pub use jumps::Clock;
 use level::needed;
 pub use mail::Mail;

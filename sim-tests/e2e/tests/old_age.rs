@@ -77,7 +77,7 @@ async fn every_word_and_name_is_found_after_a_kill_while_the_index_was_built() -
     // As an earlier release leaves it.
     database.execute_batch(
         "DROP TRIGGER word_insert; DROP TRIGGER word_update; DROP TRIGGER word_delete; \
-         DROP TABLE word_index; DROP TABLE word_queue; DROP TABLE word_forums; DROP TRIGGER word_after_downgrade; \
+         DROP TABLE word_index; DROP TABLE word_queue; DROP TABLE word_forums; \
          DROP TRIGGER name_insert; DROP TRIGGER name_delete; DROP TABLE name_spellings; DROP INDEX ssshout_by_name",
     )?;
     hub.start("")?;

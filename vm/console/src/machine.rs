@@ -13,7 +13,7 @@ use std::{
 
 use anyhow::Context;
 use loop_peer::{
-    config::{Config, Flags, HubAddr, JoinToken, Settings},
+    config::{Config, Flags, HubAddr, JoinToken},
     identity::Identity,
     image,
     limits::Limits,
@@ -208,7 +208,7 @@ impl Machine {
 
     fn config(&self) -> Option<Config> {
         let (config, data_dir) = (Some(settings::path(&self.settings)), Some(self.data.clone()));
-        Some(Settings::read(Flags { config, data_dir, ..Flags::default() }.into(), "vm").ok()?.config)
+        Config::read(Flags { config, data_dir, ..Flags::default() }, "vm").ok()
     }
 
     /// The addresses that the peer dials, between commas.

@@ -7,7 +7,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use loop_peer::config::{ConfigError, Flags, HubAddr, JoinToken, Settings};
+use loop_peer::config::{Config, ConfigError, Flags, HubAddr, JoinToken};
 
 use super::seed::{KEYS, Seed};
 
@@ -104,7 +104,7 @@ fn keep(folder: &Path, table: &toml::Table) -> Result<(), SettingsError> {
     let (path, beside) = (path(folder), folder.join("peer.toml.new"));
     write_synced(&beside, &table.to_string()).map_err(failed(&beside))?;
     let flags = Flags { config: Some(beside.clone()), ..Flags::default() };
-    if let Err(error) = Settings::read(flags.into(), "vm").and_then(|settings| settings.check_units()) {
+    if let Err(error) = Config::read(flags, "vm").and_then(|config| config.check_units()) {
         fs::remove_file(&beside).map_err(failed(&beside))?;
         return Err(SettingsError::Refused(error));
     }
@@ -163,9 +163,9 @@ mod tests {
         parse(text.replace("KEY", KEY).as_bytes()).unwrap().unwrap()
     }
 
-    fn read(folder: &Path) -> loop_peer::config::Config {
+    fn read(folder: &Path) -> Config {
         let flags = Flags { config: Some(path(folder)), ..Flags::default() };
-        Settings::read(flags.into(), "x").unwrap().config
+        Config::read(flags, "x").unwrap()
     }
 
     #[test]

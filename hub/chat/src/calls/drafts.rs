@@ -105,7 +105,7 @@ impl Calls {
             let until = *until.get_or_insert_with(|| self.log.deadline(WAIT_MAX).min(third()));
             let may_succeed = match fallback {
                 _ if Instant::now() >= until => false,
-                // Where the draft would lack its name, as with old peers, waiting would only cost time.
+                // Where the draft would lack its name, waiting would only cost time.
                 Fallback::OpenTasks => {
                     self.need_of(write).name.is_none_or(|name| self.windows.can_find_name(forum, &name))
                         && matches!(timeout_at(until, state.wait_applied(applied + 1)).await, Ok(Ok(())))

@@ -111,7 +111,7 @@ impl Windows {
     /// Gives each forum to one of its trusted holders. No peer can rule out a forum that has encrypted rows.
     fn questions(&self, state: &HubState, grants: &[Grant]) -> BTreeMap<PeerId, Vec<v1::ForumVersion>> {
         let trusted = state.trusted_peers().map(|peer| peer.id).filter(|peer| state.suspended_ms(*peer) == 0);
-        let able = self.indexed(trusted.collect());
+        let able = self.rows.connected(trusted.collect());
 
         let mut questions: BTreeMap<PeerId, Vec<_>> = BTreeMap::new();
         let forums = grants.iter().filter_map(|grant| state.forum(grant.forum()));

@@ -50,33 +50,25 @@ impl Hub {
     /// A peer that `omits_names` sends none together with a page.
     fn new(bytes: usize, omits_names: bool) -> Self {
         let (mesh, asked) = (lone_mesh(), Arc::<Mutex<Vec<u32>>>::default());
-        let capabilities =
-            [v1::Capability::SearchIndex, v1::Capability::DraftedWrites].map(Into::into).to_vec();
         let noted = asked.clone();
-        connect_with(
-            &mesh,
-            1,
-            &v1::Hello { capabilities, ..Default::default() },
-            Duration::ZERO,
-            move |request| {
-                let names = vec![v1::NameHolder { first_message: 1, author_id: 1, name: "Ann".into() }];
-                let reply = v1::RowsReply { as_of: request.fence, names, ..Default::default() };
-                let Some(Kind::Forum(rows)) = &request.kind else {
-                    noted.lock().push(0);
-                    return Some(reply);
-                };
-                noted.lock().push(rows.limit);
-                let ids =
-                    (1..=rows.before.map_or(NEWEST, |before| before.id - 1)).rev().take(rows.limit as usize);
-                Some(v1::RowsReply {
-                    forum: Some(v1::ForumStored { id: rows.forum_id, ..Default::default() }),
-                    messages: ids.map(|id| message(rows.forum_id, id)).collect(),
-                    has_all_names: rows.all_holders && !omits_names,
-                    has_asked_name: !rows.all_holders && rows.holders_of.is_some() && !omits_names,
-                    ..reply
-                })
-            },
-        );
+        connect_with(&mesh, 1, &v1::Hello::current(), Duration::ZERO, move |request| {
+            let names = vec![v1::NameHolder { first_message: 1, author_id: 1, name: "Ann".into() }];
+            let reply = v1::RowsReply { as_of: request.fence, names, ..Default::default() };
+            let Some(Kind::Forum(rows)) = &request.kind else {
+                noted.lock().push(0);
+                return Some(reply);
+            };
+            noted.lock().push(rows.limit);
+            let ids =
+                (1..=rows.before.map_or(NEWEST, |before| before.id - 1)).rev().take(rows.limit as usize);
+            Some(v1::RowsReply {
+                forum: Some(v1::ForumStored { id: rows.forum_id, ..Default::default() }),
+                messages: ids.map(|id| message(rows.forum_id, id)).collect(),
+                has_all_names: rows.all_holders && !omits_names,
+                has_asked_name: !rows.all_holders && rows.holders_of.is_some() && !omits_names,
+                ..reply
+            })
+        });
         let open = |key| {
             Body::OpenForum(v1::OpenForum {
                 key: vec![key; 16].into(),

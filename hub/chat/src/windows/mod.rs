@@ -306,10 +306,9 @@ impl Windows {
         Ok(page)
     }
 
-    /// Returns those of these peers whose search index can be asked now, because they are connected.
-    pub(crate) fn indexed(&self, mut peers: Vec<PeerId>) -> Vec<PeerId> {
-        peers.retain(|peer| self.rows.is_any_connected(&[*peer]));
-        peers
+    /// Those of these peers that are connected.
+    pub(crate) fn indexed(&self, peers: Vec<PeerId>) -> Vec<PeerId> {
+        self.rows.connected(peers)
     }
 
     /// Where a message stands. Of one that is gone, where it would stand if it were as new as the next one that was begun; `None`: it

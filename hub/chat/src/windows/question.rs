@@ -65,7 +65,8 @@ impl Question {
     /// The same question for those messages alone that have this. Others may come among them.
     pub fn about(mut self, sought: &Sought) -> Self {
         if let Some(Kind::Forum(rows)) = &mut self.request.kind {
-            (rows.containing, rows.normalized) = (sought.text(), sought.is_normalized());
+            rows.containing = sought.text();
+            rows.normalized = true;
         }
         Self { sought: Some(sought.clone()), ..self }
     }

@@ -12,7 +12,6 @@ pub const ANCHORS_WANTED: usize = 2;
 
 /// A level of use. Data comes below a lower one than it leaves above, so nothing moves to and fro.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Watermark {
     /// Up to here a peer gets copies that could be elsewhere.
     Fill,
@@ -30,7 +29,6 @@ pub enum Watermark {
 
 /// A peer's disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Space {
     /// Bytes in its folder.
     pub used: u64,

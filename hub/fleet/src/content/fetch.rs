@@ -6,7 +6,6 @@ use bytes::{Bytes, BytesMut};
 use loop_hub_gateway::CallError;
 use loop_net::race::Race;
 use loop_proto::{
-    content::PIECE_BYTES_MAX,
     ids::PeerId,
     uploads::untold,
     v1::{self, rows_request},
@@ -181,9 +180,8 @@ impl Content {
             let content = reply
                 .map_err(|error| if error == AskError::Refused { Failure::Missing } else { Failure::Away })?
                 .content;
-            // Whoever has the file has all of it: less would never end, more is of another one. Earlier versions know no length.
-            let left = size - body.len();
-            if ![length, PIECE_BYTES_MAX].map(|most| left.min(most)).contains(&content.len()) {
+            // Whoever has the file has all of it: less would never end, more is of another one.
+            if content.len() != length.min(size - body.len()) {
                 return Err(Failure::Lie);
             }
             body.extend_from_slice(&content);

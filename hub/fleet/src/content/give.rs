@@ -6,7 +6,7 @@ use bytes::Bytes;
 use futures::future::join_all;
 use loop_atomjump::encryption::is_encrypted_file;
 use loop_proto::{
-    content::{ContentHash, HOLDERS_MAX, KEPT_MAX},
+    content::{ContentHash, HOLDERS_MAX},
     ids::PeerId,
     uploads::{UNNAMED_PATH, UploadName, is_picture, untold},
     v1::{self, rows_request},
@@ -33,8 +33,6 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// How long a new file waits for others to be evicted, and how often it is offered meanwhile.
 const ROOM_WITHIN: Duration = Duration::from_secs(20);
 const ROOM_EVERY: Duration = Duration::from_millis(100);
-/// Files of a peer that takes its list in one message. The rest of that message is for files that are on their way.
-const UNPAGED_FILES_MAX: u64 = KEPT_MAX as u64 - 1_000;
 
 /// A file that somebody has sent, its hash checked.
 pub struct Upload {
@@ -331,8 +329,7 @@ pub(crate) fn image_room(state: &HubState, peer: PeerId, at: &PeerLocation) -> O
     if status.disk_short || state.suspended_ms(peer) != 0 {
         return None;
     }
-    let listed = state.uploads().count_held_by(peer) + state.manifest().len() as u64;
-    status.image_room.or((listed < UNPAGED_FILES_MAX).then_some(u64::MAX))
+    Some(status.image_room.unwrap_or(u64::MAX))
 }
 
 /// Whether only trusted peers may get the file at this path. That is also so while it waits for its encryption.

@@ -14,7 +14,7 @@ use loop_proto::{
     uploads::Variant,
     v1::{self, command},
 };
-use loop_raft_store::machine::{ContentFile, HubState, level};
+use loop_raft_store::machine::ContentFile;
 use tokio::{
     sync::{Notify, mpsc},
     task::yield_now,
@@ -115,8 +115,7 @@ impl Content {
             return self.suspect(&path);
         }
 
-        let is_known = self.log.read(HubState::level) >= level::MISSING_FILES;
-        if is_known && !self.correct_holders(&path, &file, peer, Some(peer)).await {
+        if !self.correct_holders(&path, &file, peer, Some(peer)).await {
             connection.missing_files.lock().reported.insert(file.hash);
             return;
         }

@@ -42,7 +42,6 @@ const WITNESSED_MAX: usize = 100;
 
 /// Why a check ended early.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum CheckError {
     /// The peer is away, is too slow, or sends what cannot be a page of this forum.
     #[error("{0} does not send its copy")]
@@ -60,7 +59,6 @@ pub enum CheckError {
 
 /// What was found in one copy.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct CopyReport {
     /// Messages that were missing, altered, or shown although they were deleted.
     pub wrong: u64,

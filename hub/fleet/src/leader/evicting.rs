@@ -10,13 +10,14 @@ use std::{
 use futures::{StreamExt, future::ready, stream};
 use loop_hub_consensus::log::PROPOSE_WITHIN;
 use loop_proto::{
+    backoff::Backoff,
     breakage::{self, Breakage},
     content::{ContentHash, HOLDERS_MAX},
     ids::PeerId,
     uploads::Variant,
     v1::{self, command},
 };
-use loop_raft_store::machine::{ContentFile, HubState, Peer, level};
+use loop_raft_store::machine::{ContentFile, HubState, Peer};
 use metrics::counter;
 use tokio::{task::coop::consume_budget, time::Instant};
 
@@ -43,8 +44,7 @@ pub(super) const ROUND: Duration = Duration::from_secs(2);
 const SHUNNED_FOR: Duration = Duration::from_secs(30);
 /// A file that could not move is passed over for so long, and twice as long each further time. Else lost files, which are the coldest,
 /// would fill every round.
-const RETRY_AFTER: Duration = Duration::from_secs(5);
-const RETRY_AFTER_MAX: Duration = Duration::from_secs(3600);
+const RETRY: Backoff = Backoff::new(Duration::from_secs(5), Duration::from_secs(3600));
 /// A walk over all files is paid for by a pause of so many times its length.
 const PAUSE_FACTOR: u32 = 10;
 
@@ -74,12 +74,11 @@ struct Due {
     planned: FileMove,
 }
 
-/// The peers that have files to give up, and can delete them.
+/// Returns the connected peers that have files to give up.
 pub(super) fn crowded(cx: &LeaderContext, state: &HubState) -> BTreeMap<PeerId, Space> {
-    let can_release = |peer| cx.mesh.presence.find(peer).is_some_and(|at| at.can(v1::Capability::Eviction));
     let mut spaces = reserved_spaces(cx, state);
     spaces.retain(|peer, space| {
-        state.level() >= level::EVICTION && space.excess_of(space.files, false) > 0 && can_release(*peer)
+        space.excess_of(space.files, false) > 0 && cx.mesh.presence.find(*peer).is_some()
     });
     spaces
 }
@@ -91,7 +90,7 @@ impl Evicting {
             return false;
         }
         self.failed_at.retain(|_, at| at.elapsed() < SHUNNED_FOR);
-        self.stuck.retain(|_, (at, _)| at.elapsed() < 2 * RETRY_AFTER_MAX);
+        self.stuck.retain(|_, (at, _)| at.elapsed() < 2 * RETRY.longest);
         let (mut has_moved, mut busy, began_at) = (false, Duration::ZERO, Instant::now());
         for (peer, space) in cx.log.read(|state| crowded(cx, state)) {
             let mut moved = self.unreleased.remove(&peer).unwrap_or_default();
@@ -211,7 +210,7 @@ impl Evicting {
     }
 
     fn back_off(&mut self, hash: ContentHash) {
-        let pause = self.stuck.get(&hash).map_or(RETRY_AFTER, |(_, pause)| RETRY_AFTER_MAX.min(*pause * 2));
+        let pause = self.stuck.get(&hash).map_or(RETRY.first, |(_, pause)| RETRY.next(*pause));
         self.stuck.insert(hash, (Instant::now(), pause));
     }
 }

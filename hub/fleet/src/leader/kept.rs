@@ -6,7 +6,7 @@
 //!
 //! A forum without a connected copy does not delay trimming: the facts that its copies lack are kept aside
 //! (`machine/aside.rs`) until one of them has returned and has them. The next rule is for forums that do not
-//! fit there, and for groups below that feature level.
+//! fit there.
 //!
 //! Above one and a half times the limit, copies on disconnected peers count as well, because all writes would
 //! soon be rejected otherwise. Tasks then delay nothing: open ones are stored separately.
@@ -20,7 +20,6 @@ use loop_proto::{
 use loop_raft_store::machine::{
     Forum, HubState, Record,
     aside::{BEGUN_MAX, Kept},
-    level,
 };
 use prost::Message;
 
@@ -118,7 +117,7 @@ impl<'a, P: Fn(PeerId) -> Option<Position>> Sight<'a, P> {
         let Some(forum) = record.forum else { return when(id > self.users_through) };
         // Of a forum that is closed nobody needs anything.
         let Some(forum) = self.state.forum(forum) else { return Needed::No };
-        let is_deserted = self.state.level() >= level::ASIDE && self.is_deserted(forum);
+        let is_deserted = self.is_deserted(forum);
         let by_absent = is_deserted && record.facts().is_some();
         // Never past all peers: whoever comes back below the trim point gets the users from one that is not.
         if by_absent && self.state.aside().get(forum.id).is_some() {
@@ -137,8 +136,8 @@ impl<'a, P: Fn(PeerId) -> Option<Position>> Sight<'a, P> {
         if by_absent { Needed::ByAbsent } else { Needed::Yes }
     }
 
-    /// Whether more is lost with a record than that something unfinished was given up: what was executed and, since forums can be kept
-    /// aside that nobody has, what hubs have stored.
+    /// Whether more is lost with a record than that something unfinished was given up: what was executed, and
+    /// what hubs have stored.
     fn has_rows(&self, record: &Record) -> bool {
         let Some(facts) = record.facts() else { return false };
         let removes = |facts: v1::Facts| {
@@ -149,7 +148,7 @@ impl<'a, P: Fn(PeerId) -> Option<Position>> Sight<'a, P> {
             facts.facts.len() <= REMOVAL_BYTES_MAX
                 && v1::Facts::decode(facts.facts.clone()).is_ok_and(removes)
         };
-        facts.task.is_some() || self.state.level() >= level::ASIDE && !only_removes()
+        facts.task.is_some() || !only_removes()
     }
 
     /// Forums for which the log need not wait if what their copies lack is kept aside; some of those that `most` records after
@@ -182,7 +181,7 @@ impl<'a, P: Fn(PeerId) -> Option<Position>> Sight<'a, P> {
         let mut serving = self.serving(forum).peekable();
         let has_all = |at: Position| at.is_here && at.cursor >= due && is_complete(forum, at.cursor);
         // An outdated copy may come to serve, and lacks the less for it.
-        let may_serve = |peer| self.state.level() >= level::GAPS && !self.state.is_removed(peer);
+        let may_serve = |peer| !self.state.is_removed(peer);
         serving.peek().is_none() && !forum.draining().any(may_serve) || serving.any(has_all)
     }
 }
@@ -209,7 +208,7 @@ fn uses_halves(state: &HubState, halves: u64) -> bool {
 #[cfg(test)]
 mod tests {
     use loop_proto::v1::{self, command};
-    use loop_raft_store::machine::{self, bounds::Bounds};
+    use loop_raft_store::machine::{self, bounds::Bounds, level};
 
     use super::*;
     use crate::placement::liveness::LAG_MAX;
@@ -253,13 +252,13 @@ mod tests {
         assert_eq!(kept(&state, here(4), here(4)), 4);
         assert_eq!(kept(&state, here(1), here(4)), 1, "the first peer has but one record of the first forum");
         assert_eq!(kept(&state, here(4), here(3)), 3, "the second forum's only copy lacks its newest record");
-        assert_eq!(kept(&state, here(4), None), 2, "and was never seen");
+        assert_eq!(kept(&state, here(4), None), 3, "it was never seen, and needs only the rows");
         assert_eq!(durable_watermark(&state, 0, 3, |_| here(4)), 3, "no more is looked at");
     }
 
     #[test]
     fn what_is_written_into_a_forum_whose_peers_are_away_gets_nobody_refused() {
-        for (records_max, through) in [(1_000, 4), (3, 5)] {
+        for records_max in [1_000, 3] {
             let mut state = state(records_max);
             let forum_id = state.forums().last().unwrap().id.get();
             apply(
@@ -267,7 +266,7 @@ mod tests {
                 5,
                 command::Body::AppendTask(v1::AppendTask { forum_id, ..Default::default() }),
             );
-            assert_eq!((state.newest(), kept(&state, here(5), away(4))), (5, through));
+            assert_eq!((state.newest(), kept(&state, here(5), away(4))), (5, 5));
             assert_eq!(kept(&state, away(4), away(4)), 4, "somebody must be able to give the users");
         }
     }

@@ -5,6 +5,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use loop_hub_consensus::log::PROPOSE_WITHIN;
+use loop_proto::backoff::Backoff;
 use loop_proto::{
     ids::{ForumId, PeerId, TaskId},
     v1::{self, command},
@@ -22,8 +23,7 @@ const LOOKED_AT_MAX: usize = 2048;
 /// Forums that are repaired at once: each has all its messages read.
 const AT_ONCE: usize = 4;
 /// After a repair that left something undone, the same one waits for so long, and each further time for twice as long.
-const AGAIN_AFTER: Duration = Duration::from_secs(5);
-const DOUBLINGS_MAX: u32 = 12;
+const AGAIN: Backoff = Backoff::new(Duration::from_secs(5), Duration::from_secs(5 << 12));
 
 /// One pass over one forum.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -91,8 +91,8 @@ impl Repairs {
 
     fn may_begin(&self, repair: &Repair, now: Instant) -> bool {
         let Some(tried) = self.tried.get(&repair.forum) else { return true };
-        let times = if tried.repair == *repair { tried.times.min(DOUBLINGS_MAX) } else { 0 };
-        tried.ended_at.is_some_and(|at| now.duration_since(at) >= AGAIN_AFTER * (1 << times))
+        let times = if tried.repair == *repair { tried.times } else { 0 };
+        tried.ended_at.is_some_and(|at| now.duration_since(at) >= AGAIN.after(times.saturating_add(1)))
     }
 }
 

@@ -166,8 +166,7 @@ async fn measure(
 
 /// One trusted holder, or else all.
 fn whom_to_ask(state: &HubState, holders: Vec<(PeerId, PeerLocation)>) -> Vec<PeerId> {
-    let trusted =
-        holders.iter().find(|(peer, at)| state.is_trusted(*peer) && at.can(v1::Capability::Eviction));
+    let trusted = holders.iter().find(|(peer, _)| state.is_trusted(*peer));
     match trusted {
         Some((peer, _)) => vec![*peer],
         None => holders.into_iter().map(|(peer, _)| peer).collect(),
@@ -175,7 +174,7 @@ fn whom_to_ask(state: &HubState, holders: Vec<(PeerId, PeerLocation)>) -> Vec<Pe
 }
 
 async fn ask(cx: &LeaderContext, peer: PeerId, forums: &[&Forum]) -> Option<Vec<u64>> {
-    let at = cx.mesh.presence.find(peer).filter(|at| at.can(v1::Capability::Eviction))?;
+    let at = cx.mesh.presence.find(peer)?;
     let forum_ids = forums.iter().map(|forum| forum.id.get()).collect();
     let fence = forums.iter().map(|forum| forum.newest_facts).max()?;
     let request = v1::RowsRequest {

@@ -17,7 +17,7 @@ use loop_proto::{
     uploads::{UploadName, Variant, untold},
     v1::{self, command},
 };
-use loop_raft_store::machine::{ContentFile, HubState, Peer, level};
+use loop_raft_store::machine::{ContentFile, HubState, Peer};
 use tokio::{
     sync::Mutex,
     task::JoinHandle,
@@ -137,9 +137,6 @@ impl Spreading {
         self.looked_at = Some(now);
         let demand = cx.mesh.traffic.file_demand();
         cx.log.read(|state| {
-            if state.level() < level::HELD_CONTENT {
-                return Vec::new();
-            }
             let absent = watch.absent(now).map(|(peer, _)| peer);
             let lost = absent.filter(|peer| watch.is_lost(state, *peer, &cx.config.policy, now));
             let those = |are: &dyn Fn(&Peer) -> bool| {

@@ -7,7 +7,7 @@ use loop_proto::{
     ids::{ForumId, PeerId},
     v1::{self, command},
 };
-use loop_raft_store::machine::{Forum, HubState, Replica, aside::ENDED_MAX, level, state::Counts};
+use loop_raft_store::machine::{Forum, HubState, Replica, aside::ENDED_MAX, state::Counts};
 use tokio::time::Instant;
 
 use super::{
@@ -110,7 +110,7 @@ impl Trimming {
         let (from, after) = (self.durable_watermark, self.aside_after);
         let (due, looked_through) = cx.log.read(|state| {
             let sight = Sight::new(state, |peer| position(watch, present, peer));
-            let may_begin = state.level() >= level::ASIDE && !is_full && !is_new;
+            let may_begin = !is_full && !is_new;
             let begin = if may_begin { sight.deserted(from, PORTION) } else { Vec::new() };
             let watermark = from.max(state.durable_watermark());
             let (mut end, mut looked_through) = (Vec::new(), 0);

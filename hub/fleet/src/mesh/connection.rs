@@ -74,7 +74,7 @@ pub struct PeerConnection {
     key: Bytes,
     /// No plugin takes messages out of sight there.
     pub hides_nothing: bool,
-    /// What it has stated that it can do, as far as this version knows that.
+    /// The peer has stated that it can do these things.
     pub capabilities: BTreeSet<v1::Capability>,
     /// It was asked for another secret, and has not answered.
     renews: AtomicBool,
@@ -231,7 +231,7 @@ impl PeerConnection {
         self.rtt.lock().stamp()
     }
 
-    /// The shortest recent round trip, up to [`RTT_MAX`]. `None` before the first echo; older peers send none.
+    /// The shortest recent round trip, up to [`RTT_MAX`]. It is `None` before the first echo.
     pub fn rtt(&self) -> Option<Duration> {
         self.rtt.lock().min().map(|rtt| rtt.min(RTT_MAX))
     }
@@ -248,8 +248,7 @@ impl PeerConnection {
 
     /// What is due at a tick of the usual `heartbeat`. An anchor is never idle, because its heartbeats cost nobody anything.
     pub(crate) fn beat(&self, heartbeat: Duration) -> Beat {
-        let may_idle =
-            self.capabilities.contains(&v1::Capability::Idle) && !self.is_anchor.load(Ordering::Relaxed);
+        let may_idle = !self.is_anchor.load(Ordering::Relaxed);
         if may_idle { self.pace.lock().beat(Instant::now(), heartbeat) } else { Beat::Busy }
     }
 
@@ -414,7 +413,7 @@ impl PeerConnection {
         Ok(pending)
     }
 
-    /// Puts the peer's key to what it has signed, and to what it should have. Nothing: its version signs nothing.
+    /// Puts the peer's key to what it has signed, and to what it should have. It returns nothing if the peer has stated no key.
     pub fn with_key(&self, signed: Option<v1::Signature>) -> Option<v1::Signature> {
         let signature = signed.unwrap_or_default().signature;
         (!self.key.is_empty()).then(|| v1::Signature { signature, key: self.key.clone() })

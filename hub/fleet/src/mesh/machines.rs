@@ -32,7 +32,7 @@ impl Machines {
         self.own.get().copied()
     }
 
-    /// Notes the machine that a connecting peer has `stated`. Peers up to release 0.4.0 state none, and are judged by their address.
+    /// Notes the machine that a connecting peer has `stated`. A peer that states none is judged by its address.
     pub(crate) fn note(&self, peer: PeerId, stated: Option<u64>, is_from_loopback: bool) {
         self.arrivals.lock().insert(peer);
         let mut of_peers = self.of_peers.lock();
@@ -77,7 +77,7 @@ mod tests {
             peers_beside_hubs: vec![9],
             ..Default::default()
         };
-        // Peer 3 comes from another machine through a tunnel, and peers 4 and 5 are of an older release.
+        // Peer 3 comes from another machine through a tunnel, and peers 4 and 5 do not know their machines.
         for (peer, stated, is_from_loopback) in [
             (1, Some(11), false),
             (2, Some(22), false),

@@ -4,7 +4,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use loop_proto::ids::PeerId;
+use loop_proto::{hello::TOO_OLD, ids::PeerId};
 use parking_lot::Mutex;
 use tokio::time::Instant;
 use tonic::{Code, Status};
@@ -22,6 +22,8 @@ pub enum Cause {
     NoDatabase,
     /// It has followed a log further than this server's reaches.
     Ahead,
+    /// It is older than release 1.0.0.
+    TooOld,
     /// It is removed, suspended or expired.
     Unwanted,
     /// Another machine is connected with the same identity.
@@ -34,9 +36,10 @@ pub enum Cause {
 
 impl Cause {
     /// `None`: the failure is no refusal. The probes of `loop-peer doctor`, for example, end as invalid arguments.
-    fn of(peer: Option<PeerId>, code: Code) -> Option<Self> {
-        let cause = match code {
+    fn of(peer: Option<PeerId>, status: &Status) -> Option<Self> {
+        let cause = match status.code() {
             Code::DataLoss => Self::NoDatabase,
+            Code::FailedPrecondition if status.message() == TOO_OLD => Self::TooOld,
             Code::FailedPrecondition => Self::Ahead,
             Code::PermissionDenied => Self::Unwanted,
             Code::AlreadyExists => Self::Copy,
@@ -75,7 +78,7 @@ pub struct RefusedPeers(Mutex<BTreeMap<(Cause, Option<PeerId>), Refusal>>);
 impl RefusedPeers {
     /// Notes how an attempt to join or to work has failed. Only the first of a series of refusals is logged.
     pub(crate) fn note(&self, peer: Option<PeerId>, status: &Status) {
-        let Some(cause) = Cause::of(peer, status.code()) else { return };
+        let Some(cause) = Cause::of(peer, status) else { return };
         let mut all = self.0.lock();
         all.retain(|_, refusal| refusal.is_kept());
 

@@ -65,10 +65,9 @@ impl PeerRows {
         self.mesh.group.rtt()
     }
 
-    /// Those of these peers that are connected and have this capability.
-    pub fn capable(&self, peers: Vec<PeerId>, capability: v1::Capability) -> Vec<PeerId> {
-        let present = self.mesh.presence.find_all(peers).into_iter();
-        present.filter(|(_, at)| at.can(capability)).map(|(peer, _)| peer).collect()
+    /// Returns those of these peers that are connected.
+    pub fn connected(&self, peers: Vec<PeerId>) -> Vec<PeerId> {
+        self.mesh.presence.find_all(peers).into_iter().map(|(peer, _)| peer).collect()
     }
 
     /// Whether one of these peers is connected.
@@ -95,7 +94,7 @@ impl PeerRows {
         deadline: Instant,
         take: impl Fn(v1::RowsReply) -> Result<T, &'static str>,
     ) -> Result<(PeerId, T), CallError> {
-        let (mut candidates, mut has_waited) = (self.candidates(request, &holders), false);
+        let (mut candidates, mut has_waited) = (self.candidates(&holders), false);
         let mut asked = FuturesUnordered::new();
         let mut overdue = Instant::now();
         loop {
@@ -111,7 +110,7 @@ impl PeerRows {
                 if has_waited || !self.mesh.presence.await_anchor(|peer| holders.has(peer), deadline).await {
                     return Err(CallError::NoPeer);
                 }
-                (candidates, has_waited) = (self.candidates(request, &holders), true);
+                (candidates, has_waited) = (self.candidates(&holders), true);
                 continue;
             }
             let wake = if candidates.is_empty() { deadline } else { overdue.min(deadline) };
@@ -140,14 +139,11 @@ impl PeerRows {
         }
     }
 
-    fn candidates(&self, request: &v1::RowsRequest, holders: &Holders) -> Vec<(PeerId, PeerLocation)> {
-        let mut candidates = match holders {
+    fn candidates(&self, holders: &Holders) -> Vec<(PeerId, PeerLocation)> {
+        match holders {
             Holders::Of(peers) => self.mesh.presence.find_all(peers.iter().copied()),
             Holders::Any => self.mesh.presence.everyone(),
-        };
-        // A peer that ignores a part of the question would answer another one, and be taken for a liar.
-        candidates.retain(|(_, at)| needed_for(request).is_none_or(|capability| at.can(capability)));
-        candidates
+        }
     }
 
     /// Whether the log is to say once more that this peer's rows cannot be taken.
@@ -202,19 +198,6 @@ impl Drop for Timing<'_> {
         if let PeerLocation::Local(connection) = self.at {
             connection.record_latency(micros(self.asked_at));
         }
-    }
-}
-
-fn needed_for(request: &v1::RowsRequest) -> Option<v1::Capability> {
-    match &request.kind {
-        Some(v1::rows_request::Kind::Forum(rows)) if rows.normalized => {
-            Some(v1::Capability::NormalizedSearch)
-        }
-        Some(v1::rows_request::Kind::Names(names)) if names.name.is_some() => {
-            Some(v1::Capability::SearchIndex)
-        }
-        Some(v1::rows_request::Kind::Names(_)) => Some(v1::Capability::DraftedWrites),
-        _ => None,
     }
 }
 

@@ -40,7 +40,7 @@ pub fn connect_slowly(
     connect_with(mesh, number, &v1::Hello::default(), takes, reply)
 }
 
-/// The same, with the capabilities in `hello`.
+/// The same for a peer that has said `hello`.
 pub fn connect_with(
     mesh: &Mesh,
     number: u32,

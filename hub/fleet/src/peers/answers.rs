@@ -11,17 +11,12 @@ use loop_proto::{
     ids::{ForumEpoch, ForumId, PeerId, TaskId},
     v1::{self, RejectionCode, command, fact::Kind, hub_to_peer, outcome},
 };
-use loop_raft_store::machine::{Forum, HubState, Peer, Record, TaskBody, judge, level, repeats};
+use loop_raft_store::machine::{Forum, HubState, Peer, Record, TaskBody, judge, repeats};
 use metrics::counter;
 use prost::Message;
 use sha2::{Digest, Sha256};
 
-use super::{
-    completion::{Completion, complete},
-    context::PeersContext,
-    plugin_texts,
-    turn::out_of_turn,
-};
+use super::{context::PeersContext, plugin_texts, turn::out_of_turn};
 use crate::{
     breaches::{Case, note_breach},
     mesh::connection::PeerConnection,
@@ -83,7 +78,7 @@ pub(super) async fn take(
 ) -> Result<(), NotTaken> {
     let forum = ForumId::new(answer.forum_id).ok_or(NotTaken::Malformed("no forum"))?;
     let task = TaskId::new(answer.task_id).ok_or(NotTaken::Malformed("no task"))?;
-    let mut receipt: v1::Receipt = read(answer.receipt.as_ref().ok_or(NotTaken::Breaks(Rule::Unreadable))?)?;
+    let receipt: v1::Receipt = read(answer.receipt.as_ref().ok_or(NotTaken::Breaks(Rule::Unreadable))?)?;
     let session: Option<v1::SessionChange> = answer.session.as_ref().map(read).transpose()?;
     let facts_bytes_max = cx.log.read(|state| state.bounds().facts_bytes_max);
     if answer.facts.len() as u64 > facts_bytes_max {
@@ -94,28 +89,18 @@ pub(super) async fn take(
         return Ok(());
     };
     let span = cx.traces.begin("answer", open.task().map(|task| task.request_id)).about(forum, task);
-    let (mut repeats, mut proposed) = (Vec::new(), answer.facts.clone());
+    let mut repeats = Vec::new();
     if !breakage::is_on(Breakage::ConformUnchecked) {
         let facts = check(forum, &open, &answer.facts, session.as_ref(), &receipt);
         repeats = facts.as_ref().map_or_else(|_| Vec::new(), |facts| held_to(cx, connection, &open, facts));
-        let completion = facts
-            .as_ref()
-            .map_or(Completion::Unchanged, |facts| complete(cx, connection, &open, facts, &receipt));
         let checked = check_with_rows(cx, connection.peer, &open, facts, &receipt).await;
         if let Some(case) = in_doubt(cx, connection, answer, checked)? {
             refuse_in_doubt(cx, connection, case);
             return Ok(());
         }
-        match completion {
-            Completion::Unchanged => {}
-            Completion::Replaced(facts, told) => (proposed, receipt, repeats) = (facts, told, Vec::new()),
-            Completion::TooEarly => {
-                tell(connection, answer.task_id, answer.forum_id, None);
-                return Ok(());
-            }
-        }
     }
-    let proposed = plugin_texts::changed(cx, connection.peer, &open, answer, &proposed).unwrap_or(proposed);
+    let proposed =
+        plugin_texts::changed(cx, connection.peer, &open, answer).unwrap_or_else(|| answer.facts.clone());
     if let Some(rejection) = out_of_turn(cx, connection.peer, forum, ForumEpoch(answer.epoch)).await {
         tell(connection, answer.task_id, answer.forum_id, Some(rejection));
         return Ok(());
@@ -216,7 +201,7 @@ fn held_to(cx: &PeersContext, connection: &PeerConnection, open: &Record, facts:
 /// Whether there must be a message that is repeated where a peer says so. Plugins of a volunteer's own AtomJump hide messages, which is told in
 /// the same way, and where nobody else is there who could show them they do so also if the operator has not named the peer.
 fn is_held(state: &HubState, forum: &Forum, peer: PeerId, hides_nothing: bool) -> bool {
-    state.level() >= level::REFUSALS && (hides_nothing || !is_alone(state, forum, peer))
+    hides_nothing || !is_alone(state, forum, peer)
 }
 
 /// Whether what the log cannot tell is so, as far as this hub can know that from others' rows. `Some`: it is not by the word of this other

@@ -1,9 +1,7 @@
 //! A volunteer's folder on two machines. The peer that is connected stays; the one that comes is told what to do, and asks again later:
 //! when the first machine is gone for good, it takes its place.
 
-use std::time::Duration;
-
-use loop_proto::{ids::PeerId, v1};
+use loop_proto::ids::PeerId;
 use tokio::time::{Instant, sleep};
 use tonic::Status;
 
@@ -21,8 +19,7 @@ pub(super) async fn refuse_copy(cx: &PeersContext, peer: PeerId, run_id: u64) ->
     let (presence, heartbeat) = (&cx.mesh.presence, cx.config.peer_heartbeat);
     let came = Instant::now();
     // An idle peer takes longer to give a sign of life. The wait ends early when the hubs drop a dead one.
-    let may_idle = presence.find(peer).is_some_and(|at| at.can(v1::Capability::Idle));
-    let idle_time = if may_idle { IDLE_HEARTBEAT.saturating_sub(heartbeat) } else { Duration::ZERO };
+    let idle_time = IDLE_HEARTBEAT.saturating_sub(heartbeat);
     if let Some(connection) = presence.here(peer) {
         connection.keep_awake();
     }

@@ -4,10 +4,7 @@
 //! (`mesh/news.rs`). The log is searched only for a peer that was away or is slow, until it has caught up;
 //! after a long absence, an index is asked first (`catch_up.rs`). There are no queues of records.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeMap, sync::Arc};
 
 use loop_proto::{
     ids::{ForumId, PeerId, TaskId},
@@ -35,19 +32,14 @@ pub struct HeldForums {
     forums: BTreeMap<ForumId, u64>,
     /// The state was told whole as of this record: assignments up to it change nothing.
     told_through: u64,
-    /// The peer needs only the facts of a drafted write.
+    /// A work stream carries only the facts of a drafted write. A poll also returns its task.
     skips_drafted_tasks: bool,
 }
 
 impl HeldForums {
     /// What `peer` holds by now.
     pub fn now(state: &HubState, peer: PeerId) -> Self {
-        Self::of(state, peer, state.forums_of(peer))
-    }
-
-    /// The same for a peer with these capabilities.
-    pub fn with(self, capabilities: &BTreeSet<v1::Capability>) -> Self {
-        Self { skips_drafted_tasks: capabilities.contains(&v1::Capability::DraftedWrites), ..self }
+        Self { skips_drafted_tasks: true, ..Self::of(state, peer, state.forums_of(peer)) }
     }
 
     /// What `peer` held in the state `began`, of those forums only whose records follow `after` next.

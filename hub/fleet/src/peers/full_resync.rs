@@ -36,7 +36,7 @@ pub(super) async fn restart_replicas(cx: &PeersContext, peer: PeerId, hello: &v1
             // Nothing was decided about the copy: the log has no room.
             Err(ProposeError::Rejected(rejection)) if rejection.code() == RejectionCode::Full => false,
             Err(ProposeError::Rejected(rejection)) => {
-                tell_refusal(peer, forum, rejection.code());
+                tracing::info!(%peer, %forum, code = ?rejection.code(), "a copy needs no restart");
                 true
             }
             Ok(_) => true,
@@ -45,15 +45,4 @@ pub(super) async fn restart_replicas(cx: &PeersContext, peer: PeerId, hello: &v1
     });
     let all: Vec<bool> = stream::iter(proposals).buffer_unordered(AT_ONCE).collect().await;
     all.into_iter().all(|done| done) && cx.log.fresh(Instant::now() + PROPOSE_WITHIN).await.is_ok()
-}
-
-fn tell_refusal(peer: PeerId, forum: ForumId, code: RejectionCode) {
-    match code {
-        // Only in groups that do not note gaps yet.
-        RejectionCode::LastReplica => tracing::error!(
-            %peer, %forum,
-            "records of this forum are lost: its only copy missed them, and the log has them no more"
-        ),
-        code => tracing::info!(%peer, %forum, ?code, "a copy needs no restart"),
-    }
 }

@@ -15,7 +15,7 @@ use http::{HeaderValue, Request, Response};
 use http_body_util::{BodyExt, Limited};
 use loop_hub_consensus::log::AgreedLog;
 use loop_net::{callers::Fingerprint, join_code, pulse::Pulse, secret::Secret};
-use loop_proto::{credentials, ids::PeerId, overload::Resource};
+use loop_proto::{credentials, hello::TOO_OLD, ids::PeerId, overload::Resource};
 use parking_lot::Mutex;
 use tokio::time::timeout;
 use tonic::{Status, body::Body, metadata::MetadataMap, server::NamedService};
@@ -36,10 +36,6 @@ pub const ASKS_WITHIN: Duration = Duration::from_secs(5);
 /// Calls of one peer at once. An honest one has a stream for its work, gets two copies and gives four; after a broken connection
 /// the hub may know of the old ones for some seconds.
 const CALLS_MAX: usize = 16;
-
-/// The answer to a call without credentials in its metadata, which is how peers of format 1 call. They log it and keep their data.
-const UPGRADE: &str = "this hub serves no peers of release e4db57e: upgrade loop-peer, and start it with the same data folder; \
-                       its data is kept";
 
 /// The service behind its guard.
 #[derive(Clone)]
@@ -112,8 +108,9 @@ impl Gate {
         }
     }
 
+    /// Only peers of the first release call without credentials in the metadata.
     async fn check_newcomer(&self, shown: &MetadataMap) -> Result<Shown, Status> {
-        let shown = credentials::join_token(shown).ok_or_else(|| Status::permission_denied(UPGRADE))?;
+        let shown = credentials::join_token(shown).ok_or_else(|| Status::permission_denied(TOO_OLD))?;
         if self.join_token.as_ref().is_some_and(|token| token.matches(&shown)) {
             return Ok(Shown::Token);
         }
@@ -127,7 +124,7 @@ impl Gate {
     }
 
     async fn check_peer(self: &Arc<Self>, shown: &MetadataMap, on: Pulse) -> Result<Call, Status> {
-        let (id, secret) = credentials::peer(shown).ok_or_else(|| Status::unauthenticated(UPGRADE))?;
+        let (id, secret) = credentials::peer(shown).ok_or_else(|| Status::unauthenticated(TOO_OLD))?;
         let peer = identify(&self.log, id, &secret).await?;
         let mut calls = self.calls.lock();
         if calls.all >= self.calls_max {

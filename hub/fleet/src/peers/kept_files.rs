@@ -11,7 +11,7 @@ use std::{
 
 use loop_hub_consensus::log::{AgreedLog, PROPOSE_WITHIN};
 use loop_proto::{
-    content::{ContentHash, KEPT_MAX},
+    content::ContentHash,
     ids::PeerId,
     v1::{self, hub_to_peer::Kind},
 };
@@ -40,7 +40,6 @@ const PAGE_PAUSE: Duration = Duration::from_millis(100);
 
 /// Runs until the connection ends.
 pub(super) async fn tell(cx: PeersContext, connection: Arc<PeerConnection>) {
-    let in_pages = connection.capabilities.contains(&v1::Capability::KeptInPages);
     let mut gone = connection.gone.subscribe();
     let mut has_told = false;
     let (mut last_seen, mut unchanged) = (None, 0);
@@ -51,7 +50,7 @@ pub(super) async fn tell(cx: PeersContext, connection: Arc<PeerConnection>) {
         if has_told || cx.log.read(has_files) {
             let seen = Some(summary(&cx, &connection).await);
             unchanged = if last_seen == seen { (unchanged + 1) % UNCHANGED_CYCLE } else { 0 };
-            let is_known = unchanged >= 2 || tell_once(&cx, &connection, in_pages).await;
+            let is_known = unchanged >= 2 || tell_once(&cx, &connection).await;
             last_seen = seen.filter(|_| is_known);
             has_told |= is_known;
             if !is_known {
@@ -75,13 +74,13 @@ async fn summary(cx: &PeersContext, connection: &PeerConnection) -> u64 {
 }
 
 /// Whether all was told. A hub that may not know of everything says nothing.
-pub(super) async fn tell_once(cx: &PeersContext, connection: &PeerConnection, in_pages: bool) -> bool {
+pub(super) async fn tell_once(cx: &PeersContext, connection: &PeerConnection) -> bool {
     let begun = Instant::now();
     if cx.log.fresh(begun + PROPOSE_WITHIN).await.is_err() {
         return false;
     }
     let kept = kept_in(&cx.log, connection.peer).await;
-    for (at, message) in messages(&kept, in_pages).enumerate() {
+    for (at, message) in messages(&kept).enumerate() {
         if at > 0 {
             sleep(PAGE_PAUSE).await;
         }
@@ -105,19 +104,16 @@ pub(crate) async fn kept_in(log: &AgreedLog, peer: PeerId) -> Vec<ContentHash> {
     kept.into_iter().collect()
 }
 
-/// A peer without pages would refuse a longer list than [`KEPT_MAX`], and delete by a shortened one: it gets none.
-fn messages(kept: &[ContentHash], in_pages: bool) -> impl Iterator<Item = Kind> {
+/// Returns the pages of the list. An empty list has one page too.
+fn messages(kept: &[ContentHash]) -> impl Iterator<Item = Kind> {
     let wire = |hashes: &[ContentHash]| hashes.iter().map(|hash| hash.to_bytes()).collect();
-    let whole = (!in_pages && kept.len() <= KEPT_MAX)
-        .then(|| Kind::ContentKept(v1::ContentKept { sha256: wire(kept) }));
     let edge =
         move |at: usize| kept.get(at).filter(|_| at > 0).map(|hash| hash.to_bytes()).unwrap_or_default();
     let page = move |from: usize| {
         let sha256 = wire(&kept[from..kept.len().min(from + PAGE)]);
         Kind::ContentKeptPage(v1::ContentKeptPage { sha256, first: edge(from), end: edge(from + PAGE) })
     };
-    let paged = if in_pages { kept.len().max(1) } else { 0 };
-    whole.into_iter().chain((0..paged).step_by(PAGE).map(page))
+    (0..kept.len().max(1)).step_by(PAGE).map(page)
 }
 
 #[cfg(test)]
@@ -137,7 +133,7 @@ mod tests {
                 Kind::ContentKeptPage(page) => page,
                 other => panic!("{other:?}"),
             };
-            let pages: Vec<_> = messages(&kept, true).map(page).collect();
+            let pages: Vec<_> = messages(&kept).map(page).collect();
             assert!(pages[0].first.is_empty() && pages[pages.len() - 1].end.is_empty());
             assert!(
                 pages.windows(2).all(|two| two[0].end == two[1].first && two[1].first == two[1].sha256[0])
@@ -150,12 +146,5 @@ mod tests {
                     .eq(kept.iter().map(|hash| &hash.0[..]))
             );
         }
-    }
-
-    #[test]
-    fn peer_without_pages_gets_the_whole_list_or_none() {
-        let told: Vec<Kind> = messages(&hashes(KEPT_MAX), false).collect();
-        assert!(matches!(&told[..], [Kind::ContentKept(all)] if all.sha256.len() == KEPT_MAX));
-        assert_eq!(messages(&hashes(KEPT_MAX + 1), false).count(), 0);
     }
 }

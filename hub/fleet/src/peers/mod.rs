@@ -5,7 +5,6 @@
 mod allowance;
 mod answers;
 mod catch_up;
-mod completion;
 mod context;
 mod copies;
 mod facts;

@@ -16,7 +16,7 @@ use loop_proto::{
     time::millis,
     v1::{self, hub_to_peer::Kind},
 };
-use loop_raft_store::machine::{Forum, HubState, Record, Replica, level};
+use loop_raft_store::machine::{Forum, HubState, Record, Replica};
 use prost::Message;
 use tokio::{
     task::yield_now,
@@ -60,18 +60,18 @@ enum Stop {
     MajorityIsBack,
 }
 
-/// Writes the stream of a peer that has said `hello`, until it is gone.
-pub(super) async fn run(cx: PeersContext, connection: Arc<PeerConnection>, hello: v1::Hello, access: Access) {
+/// Writes the stream of a peer from its `cursor` on, until it is gone.
+pub(super) async fn run(cx: PeersContext, connection: Arc<PeerConnection>, cursor: u64, access: Access) {
     let mut gone = connection.gone.subscribe();
     let why = tokio::select! {
         biased;
         () = cx.shutdown.cancelled() => "this hub is shutting down",
         _ = gone.wait_for(|gone| *gone) => "this connection has ended",
         why = partition::wait_until_cut_off(&cx, connection.peer) => why,
-        sent = send_all(&cx, &connection, &hello, access) => match sent {
+        sent = send_all(&cx, &connection, cursor, access) => match sent {
             Ok(Stop::MajorityIsBack) => "this hub reaches a majority again: connect anew",
             Ok(Stop::Trimmed(Trimmed { trimmed_through })) => {
-                log_trimmed(&cx, connection.peer, hello.cursor, trimmed_through);
+                log_trimmed(&cx, connection.peer, cursor, trimmed_through);
                 "the records after your cursor are gone"
             }
             Err(Gone) => "",
@@ -96,11 +96,11 @@ fn log_trimmed(cx: &PeersContext, peer: PeerId, cursor: u64, trimmed_through: u6
 async fn send_all(
     cx: &PeersContext,
     connection: &Arc<PeerConnection>,
-    hello: &v1::Hello,
+    cursor: u64,
     access: Access,
 ) -> Result<Stop, Gone> {
     let peer = connection.peer;
-    let cursor = cx.log.read(|state| if state.is_archive_only(peer) { state.newest() } else { hello.cursor });
+    let cursor = cx.log.read(|state| if state.is_archive_only(peer) { state.newest() } else { cursor });
     // A peer may hold very many forums: they are gone through when the state is not locked any more.
     let (greeting, mut holders) =
         cx.log.read(|state| (greet(cx, state, peer, cursor), Holders::of(state, peer)));
@@ -111,9 +111,8 @@ async fn send_all(
     let gone = connection.gone.subscribe();
     let walk = cx.work.run(move || holders.walk(peer, cursor, || *gone.borrow()));
     let walked = with_heartbeats(connection, cx.config.peer_heartbeat, &mut beat, walk).await?;
-    let (forums, held, mut catch_up) = walked.ok().flatten().ok_or(Gone)?;
-    let mut held = held.with(&connection.capabilities);
-    finish_greeting(cx, connection, forums, hello.in_parts).await?;
+    let (forums, mut held, mut catch_up) = walked.ok().flatten().ok_or(Gone)?;
+    finish_greeting(cx, connection, forums).await?;
     // The first batch is sent even if it is empty: it tells the peer that it has caught up.
     let newest = cx.log.read(HubState::newest);
     let (mut at, mut told) = (if breakage::is_on(Breakage::FeedSkipsToLive) { newest } else { cursor }, None);
@@ -143,7 +142,7 @@ async fn send_all(
                 .await?;
         }
         if let Some(forum) = feed_batch.invited_to {
-            describe(connection, forum, hello.in_parts).await?;
+            describe(connection, forum).await?;
         }
         if feed_batch.more {
             // There may be nothing for this peer in a long stretch, and then nothing else is waited for.
@@ -182,10 +181,9 @@ async fn finish_greeting(
     cx: &PeersContext,
     connection: &Arc<PeerConnection>,
     forums: Vec<v1::ForumState>,
-    in_parts: bool,
 ) -> Result<(), Gone> {
     for forum in forums {
-        describe(connection, forum, in_parts).await?;
+        describe(connection, forum).await?;
     }
     connection.was_greeted();
     tokio::spawn(kept_files::tell(cx.clone(), connection.clone()));
@@ -245,7 +243,7 @@ fn renewal(cx: &PeersContext, connection: &PeerConnection, renews_at: &mut Insta
     }
     *renews_at = now + pause;
     let next = cx.log.read(|state| {
-        let peer = state.peer(connection.peer).filter(|_| state.level() >= level::RENEWALS)?;
+        let peer = state.peer(connection.peer)?;
         (is_suspect || peer.secret_age_ms(state.now()) > millis(age)).then_some(peer.next_secret)
     })?;
     connection.asks_to_renew();
@@ -317,11 +315,9 @@ impl Holders {
     }
 }
 
-/// Tells the peer of a forum, `in_parts` if it takes them. No records may come in between.
-async fn describe(connection: &PeerConnection, forum: v1::ForumState, in_parts: bool) -> Result<(), Gone> {
-    // A peer of an earlier version would take the last part for all.
-    let messages = if in_parts { feed::in_messages(forum) } else { vec![forum] };
-    for message in messages {
+/// Tells the peer of a forum, in one or more messages. No records may come in between.
+async fn describe(connection: &PeerConnection, forum: v1::ForumState) -> Result<(), Gone> {
+    for message in feed::in_messages(forum) {
         connection.send(Kind::Forum(message)).await?;
     }
     Ok(())

@@ -106,10 +106,10 @@ fn handover(
         // Only an archive-only peer could take over what offline volunteers hold.
         let needs_complete_copy = state.is_archive_only(peer)
             && matches!(protection, Some(Protection::Uncertain | Protection::Unfinished));
-        let is_successor = |(other, at): &(PeerId, PeerLocation)| {
+        let is_successor = |(other, _): &(PeerId, PeerLocation)| {
             // A copy on a hub's machine does not replace one that would outlive the hubs.
             let is_as_far = !beside_hubs.contains(other) || beside_hubs.contains(&peer);
-            takes_archive(&state, *other, at)
+            takes_archive(&state, *other)
                 && is_as_far
                 && (!needs_complete_copy || state.is_archive_only(*other))
         };
@@ -123,10 +123,9 @@ fn handover(
     }
 }
 
-fn takes_archive(state: &HubState, peer: PeerId, at: &PeerLocation) -> bool {
+fn takes_archive(state: &HubState, peer: PeerId) -> bool {
     let is_full =
         |copy: &v1::ArchiveCopy| copy.peer_id == peer.get() && copy.condition() == ArchiveCondition::NoRoom;
     state.peer(peer).is_some_and(|known| known.stays() && known.anchor_of.is_none())
-        && at.can(v1::Capability::Archive)
         && !state.archive().copies.iter().any(is_full)
 }

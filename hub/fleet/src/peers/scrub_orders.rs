@@ -30,7 +30,7 @@ pub(super) async fn tell(cx: PeersContext, connection: Arc<PeerConnection>) {
     let (peer, mut gone) = (connection.peer, connection.gone.subscribe());
     // The scrubs that this connection has ordered, whole and in part, and since when one has been due.
     let (mut ordered_ms, mut partial_ms, mut due_since) = (0, 0, None);
-    while connection.capabilities.contains(&v1::Capability::Scrub) {
+    loop {
         tokio::select! {
             biased;
             _ = gone.wait_for(|gone| *gone) => return,
@@ -72,7 +72,7 @@ fn is_up_to_date(state: &HubState, peer: PeerId) -> bool {
 
 /// The files go first, because the peer reports when it has carried out the order.
 async fn send(cx: &PeersContext, connection: &PeerConnection, order: v1::ScrubOrder) -> Option<()> {
-    kept_files::tell_once(cx, connection, true).await.then_some(())?;
+    kept_files::tell_once(cx, connection).await.then_some(())?;
     let (sites, kept) =
         (cx.log.read(|state| state.sites().clone()), kept_files::kept_in(&cx.log, connection.peer).await);
     let now_ms = cx.log.now().0;

@@ -11,6 +11,7 @@ use loop_hub_consensus::log::{PROPOSE_WITHIN, ProposeError, Stale};
 use loop_net::{queue::Queue, rtt::RTT_MAX};
 use loop_proto::{
     content::MISSING_FILES_ID,
+    hello::TOO_OLD,
     ids::{ForumId, PeerId},
     v1::{self, command, peer_to_hub},
 };
@@ -55,6 +56,9 @@ pub(super) async fn accept(
     let Some(v1::PeerToHub { kind: Some(peer_to_hub::Kind::Hello(hello)) }) = first else {
         return Err(Status::invalid_argument("the first message of a work stream is Hello"));
     };
+    if hello.is_too_old() {
+        return Err(Status::failed_precondition(TOO_OLD));
+    }
     catch_up_with(&cx, hello.cursor).await?;
     refuse_copy(&cx, peer, hello.run_id).await?;
     let (tx, outgoing) = Queue::new(cx.config.peer_queue, OUTGOING_KILOBYTES_MAX);
@@ -88,7 +92,7 @@ pub(super) async fn accept(
             };
             connection.sends(hello.cursor);
             connection.advance_cursor(hello.cursor);
-            outgoing::run(cx, connection, hello, access).await;
+            outgoing::run(cx, connection, hello.cursor, access).await;
         }
     });
     tokio::spawn(async move {

@@ -63,6 +63,7 @@ pub struct FileDrains {
 }
 
 impl FileDrains {
+    /// Prepares a walk for the peers that are being drained.
     pub fn new(state: &HubState, connected: &[(PeerId, PeerLocation)]) -> Self {
         let draining = state.peers().filter(|peer| peer.state == PeerState::Draining);
         let left: BTreeMap<_, _> = draining.map(|peer| (peer.id, FileLoss::default())).collect();

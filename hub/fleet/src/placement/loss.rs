@@ -12,7 +12,7 @@ use loop_proto::{
     ids::PeerId,
     v1::{self, ArchiveCondition},
 };
-use loop_raft_store::machine::{ContentFile, Forum, HubState, Peer, level};
+use loop_raft_store::machine::{ContentFile, Forum, HubState, Peer};
 
 /// The leader notes this as the failure of a leaving peer's copy. Other hubs learn from it that there is damage.
 pub const KEPT_FOR_REPAIR: &str =
@@ -27,26 +27,32 @@ const LONE_BACKUP_AGE_MAX_MS: u64 = 14 * DAY_MS;
 /// A number of forums and of files. An image has two files.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Amount {
+    /// The number of forums.
     pub forums: u64,
+    /// The number of files.
     pub files: u64,
 }
 
 /// Counts the forums, or the files, that a volunteer's copy of the archive leaves out.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Unarchived {
+    /// The number of all that are left out.
     pub all: u64,
+    /// No connected volunteer holds so many of them.
     pub offline: u64,
     /// The only connected holders of these are on the hubs' machines.
     pub beside_hubs: u64,
 }
 
 impl Unarchived {
+    /// Counts the forum if the archive leaves it out.
     pub fn count_forum(&mut self, state: &HubState, forum: &Forum, has_live_copy: bool) {
         if !state.archives_forum(forum) {
             self.add(has_live_copy);
         }
     }
 
+    /// Counts the file if the archive leaves it out.
     pub fn count_file(&mut self, state: &HubState, file: &ContentFile, connected: &BTreeSet<PeerId>) {
         let outlives_hubs = |peer: &PeerId| {
             connected.contains(peer) && state.peer(*peer).is_some_and(|known| !known.is_anchor())
@@ -65,7 +71,9 @@ impl Unarchived {
 /// Everything on which the cost depends.
 #[derive(Clone, Default)]
 pub struct Loss {
+    /// The operator has switched the archive on.
     pub has_archive: bool,
+    /// These are the peers' copies of the archive.
     pub copies: Vec<v1::ArchiveCopy>,
     /// These peers also get what volunteers hold.
     pub archive_only: Vec<u32>,
@@ -79,7 +87,9 @@ pub struct Loss {
     pub has_damage: bool,
     /// The copies of these peers will be deleted, so no other peer may rely on them.
     pub leaving: Vec<u32>,
+    /// The cluster has so many hubs.
     pub hubs: usize,
+    /// Some peer is not an anchor.
     pub has_volunteers: bool,
     /// These peers run on the hubs' machines, and would be lost with them.
     pub beside_hubs: BTreeSet<PeerId>,
@@ -93,12 +103,14 @@ pub struct Loss {
     pub backups_ms: Vec<u64>,
     /// The operator has accepted that no backup follows the last one.
     pub has_ended_backups: bool,
+    /// This is the time of the calculation.
     pub now_ms: u64,
 }
 
 /// Counts forums by whether a peer on another machine has a copy. A peer that has lost its database has none.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ForumCopies {
+    /// So many forums have such a copy.
     pub elsewhere: u64,
     /// These have no such copy, although they are not confined.
     pub only_with_hubs: u64,
@@ -122,6 +134,7 @@ pub enum Protection {
 }
 
 impl Protection {
+    /// Returns whether all but the last seconds would come back.
     pub fn is_safe(self) -> bool {
         matches!(self, Self::Complete | Self::WithVolunteers)
     }
@@ -130,8 +143,6 @@ impl Protection {
 impl Loss {
     /// Takes all facts from the state, including the copies as the leader noted them last.
     pub fn new(state: &HubState, forums: Unarchived, files: Unarchived) -> Self {
-        // Below this level, the leader may be of a version that gives archive-only peers the smaller copy too.
-        let has_complete_copies = state.level() >= level::MISSING_FILES;
         let copies = &state.archive().copies;
         let backup_at_ms = state.sites().backups().verified_at_ms;
         let stays = |id: &u32| PeerId::new(*id).and_then(|id| state.peer(id)).is_some_and(Peer::stays);
@@ -140,7 +151,7 @@ impl Loss {
             leaving: copies.iter().map(|copy| copy.peer_id).filter(|id| !stays(id)).collect(),
             has_archive: state.has_archive(),
             copies: copies.clone(),
-            archive_only: if has_complete_copies { state.archive().only_peers.clone() } else { Vec::new() },
+            archive_only: state.archive().only_peers.clone(),
             at_volunteers: Amount { forums: forums.all, files: files.all },
             offline: Amount { forums: forums.offline, files: files.offline },
             only_beside_hubs: Amount { forums: forums.beside_hubs, files: files.beside_hubs },
@@ -182,6 +193,7 @@ impl Loss {
         is_needed.then_some(left)
     }
 
+    /// Returns how well the data is protected.
     pub fn protection(&self) -> Protection {
         let is_connected_backup =
             |copy: &v1::ArchiveCopy| self.is_archive_only(copy) && copy.condition() != ArchiveCondition::Away;
@@ -242,6 +254,7 @@ impl Loss {
         self.archive_only.contains(&copy.peer_id)
     }
 
+    /// Returns the copies of the archive that are in this condition.
     pub fn with(&self, condition: ArchiveCondition) -> impl Iterator<Item = &v1::ArchiveCopy> {
         self.copies.iter().filter(move |copy| self.has_archive && copy.condition() == condition)
     }
@@ -262,6 +275,7 @@ impl Loss {
 }
 
 impl Amount {
+    /// Returns whether there is neither a forum nor a file.
     pub fn is_empty(self) -> bool {
         self == Self::default()
     }

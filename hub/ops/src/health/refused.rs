@@ -1,7 +1,7 @@
 //! What status says of the peers that this hub turns away.
 //!
 //! A peer that has lost its database is a problem. So is one that is ahead of the log, because this server may be outdated. The others
-//! are notes: the operator has wanted them refused, or any stranger can cause them.
+//! are notes: the operator has wanted them refused, their volunteers must upgrade them, or any stranger can cause them.
 
 use loop_hub_fleet::mesh::refused::{Cause, Refusal};
 use loop_proto::{problems::Kind, time::spelt, v1};
@@ -38,7 +38,9 @@ impl Health {
                 Cause::Ahead => {
                     report.add([Kind::PeerAhead.problem(format!("{text}. {IF_AHEAD}")).about(subject)])
                 }
-                Cause::Unwanted | Cause::Copy | Cause::Limit | Cause::Stranger => report.note([text]),
+                Cause::TooOld | Cause::Unwanted | Cause::Copy | Cause::Limit | Cause::Stranger => {
+                    report.note([text])
+                }
             }
         }
     }
@@ -70,7 +72,7 @@ impl Health {
         let Some(peer) = refusal.peer else { return true };
         let is_unwanted = self.log.read(|state| state.unwanted(peer).is_some());
         match refusal.cause {
-            Cause::NoDatabase | Cause::Ahead | Cause::Limit => {
+            Cause::NoDatabase | Cause::Ahead | Cause::TooOld | Cause::Limit => {
                 !is_unwanted && self.mesh.presence.find(peer).is_none()
             }
             Cause::Unwanted => is_unwanted,

@@ -196,7 +196,7 @@ fn warn_of_old_peers(visits: &Visits, last_record: u64, report: &mut Report) {
         old_peers.iter().filter(|(_, cursor)| **cursor > last_record).map(|(peer, _)| peer).collect();
     if !ahead.is_empty() {
         report.note(format!(
-            "{} may have later messages, which their version does not set aside. To keep those, have them upgraded before the server starts",
+            "{} may have later messages, but are older than release 1.0.0. To keep those, have them upgraded before the server starts",
             listed(&ahead)
         ));
     }

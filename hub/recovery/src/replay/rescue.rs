@@ -76,7 +76,7 @@ impl Store for Caller {
 pub struct Visits {
     /// Connections, also those that ended in the TLS handshake.
     pub connections: Arc<AtomicU64>,
-    /// The cursors of the peers that are too old to keep an archive.
+    /// The cursors of the peers that are older than release 1.0.0.
     pub old_peers: Mutex<BTreeMap<PeerId, u64>>,
     /// The cursors of all peers, by the hashes of their secrets.
     pub cursors: Mutex<BTreeMap<[u8; 32], u64>>,
@@ -128,9 +128,9 @@ impl PeerService for Rescue {
         let first = timeout(ANSWER_WITHIN, incoming.message()).await.ok().and_then(|first| first.ok()??.kind);
         let Some(peer_to_hub::Kind::Hello(hello)) = first else { return wait() };
         remember(&self.visits.cursors, secret_hash(&secret), hello.cursor);
-        if !hello.capabilities().any(|capability| capability == v1::Capability::Archive) {
+        if hello.is_too_old() {
             remember(&self.visits.old_peers, peer, hello.cursor);
-            return wait();
+            return Err(Status::failed_precondition(loop_proto::hello::TOO_OLD));
         }
 
         let (queue, outgoing) = Queue::new(MESSAGES_WAITING_MAX, OUTGOING_KILOBYTES_MAX);

@@ -232,7 +232,7 @@ impl Volunteer {
     }
 
     pub async fn join_with(hub: &LoneHub, name: &str, answers: Answers) -> Self {
-        Self::join_as(hub, name, v1::Hello::default(), answers, Box::new(drop)).await
+        Self::join_as(hub, name, v1::Hello::current(), answers, Box::new(drop)).await
     }
 
     pub async fn join_as(
@@ -261,7 +261,7 @@ impl Volunteer {
 
     /// Another process of this volunteer, or why the hub does not take it.
     pub async fn again(&self, hub: &LoneHub, run_id: u64) -> Result<Self, Status> {
-        let hello = v1::Hello { run_id, ..Default::default() };
+        let hello = v1::Hello { run_id, ..v1::Hello::current() };
         Self::connect(hub, (self.id, self.secret.clone()), hello, Arc::new(|_| None), Box::new(drop)).await
     }
 

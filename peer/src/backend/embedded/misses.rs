@@ -37,7 +37,7 @@ fn answers(
         backend.forum_rows(forum, Some(before), limit),
         backend.forum_rows_by_id(forum, before.1, limit),
     ];
-    let names = [Names::AllIfFew { is_crowded: false }, Names::Like("ann".into())];
+    let names = [Names::AllIfFew, Names::Like("ann".into())];
     (pages.map(Result::unwrap), names.map(|which| backend.older_names(forum, before, &which).unwrap()))
 }
 

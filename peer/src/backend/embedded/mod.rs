@@ -281,18 +281,11 @@ impl Backend for EmbeddedBackend {
         before: Option<(u64, u32)>,
         limit: usize,
     ) -> Result<ForumPage, BackendError> {
-        // The index has only normalised words.
-        let words = sought.is_normalized().then(|| sought.text());
-        page::newest(&self.store, &self.overlay(forum)?, (forum.get(), before), words.as_deref(), limit)
+        page::newest(&self.store, &self.overlay(forum)?, (forum.get(), before), Some(&sought.text()), limit)
     }
 
     fn forum_rows_by_id(&self, forum: ForumId, after: u32, limit: usize) -> Result<ForumPage, BackendError> {
         page::by_id(&self.store, &self.overlay(forum)?, (forum.get(), after), limit)
-    }
-
-    fn names_before(&self, forum: ForumId, before: (u64, u32)) -> Result<Vec<v1::NameHolder>, BackendError> {
-        Ok(names::holders(&self.store, &self.overlay(forum)?, (forum.get(), before), None)?
-            .unwrap_or_default())
     }
 
     fn older_names(
@@ -301,7 +294,7 @@ impl Backend for EmbeddedBackend {
         before: (u64, u32),
         which: &Names,
     ) -> Result<Option<Vec<v1::NameHolder>>, BackendError> {
-        names::holders(&self.store, &self.overlay(forum)?, (forum.get(), before), Some(which))
+        names::holders(&self.store, &self.overlay(forum)?, (forum.get(), before), which)
     }
 
     fn user(&self, id: u32) -> Result<Option<v1::UserStored>, BackendError> {

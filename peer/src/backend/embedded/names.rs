@@ -17,17 +17,16 @@ const FEW_HOLDERS: usize = 4096;
 
 /// The first holders of each name in the messages before a place, by their first message, and as many as fit into a page.
 ///
-/// Without `which`, of all names. `None`: they are too many for [`Names::AllIfFew`].
+/// It returns `None` if they are too many for [`Names::AllIfFew`].
 pub fn holders(
     store: &Store,
     overlay: &Overlay,
     (forum, before): (u32, (u64, u32)),
-    which: Option<&Names>,
+    which: &Names,
 ) -> Result<Option<Vec<v1::NameHolder>>, BackendError> {
     let (look, holders_max) = match which {
-        Some(Names::Like(name)) => (Some(look_of_name(name)), usize::MAX),
-        Some(Names::AllIfFew { .. }) => (None, FEW_HOLDERS),
-        None => (None, usize::MAX),
+        Names::Like(name) => (Some(look_of_name(name)), usize::MAX),
+        Names::AllIfFew => (None, FEW_HOLDERS),
     };
     let is_outdated = &|id| overlay.hides(id);
     let query = HolderQuery { forum, before, look: look.as_deref(), is_outdated, holders_max };

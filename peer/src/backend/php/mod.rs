@@ -206,10 +206,6 @@ impl Backend for PhpBackend {
         self.store.forum_rows_by_id(forum, after, limit)
     }
 
-    fn names_before(&self, forum: ForumId, before: (u64, u32)) -> Result<Vec<v1::NameHolder>, BackendError> {
-        self.store.names_before(forum, before)
-    }
-
     fn older_names(
         &self,
         forum: ForumId,

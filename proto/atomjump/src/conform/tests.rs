@@ -211,7 +211,7 @@ fn an_unfinished_message_that_is_there_may_not_be_passed_over() {
     assert_eq!(judge(&call, &passed_over, Some(true)), Err(Rule::Missing));
 }
 
-/// A request that names the newest rules, and the same one as a version reads it that knows only the `earlier` ones.
+/// A request that names the newest rules, and the same one with the `earlier` ones.
 fn in_two_versions(query: &str, message: u32, earlier: u32) -> [Call; 2] {
     [TextRules::NEWEST, earlier].map(|text_rules| {
         let request = ClientRequest {
@@ -227,20 +227,23 @@ fn in_two_versions(query: &str, message: u32, earlier: u32) -> [Call; 2] {
 }
 
 #[test]
-fn a_volunteer_of_an_earlier_version_is_no_liar_and_one_of_a_later_version_keeps_to_the_requests_rules() {
+fn an_answer_must_keep_to_the_rules_that_its_request_names() {
     for (query, earlier) in [
         ("message=Vec%3CString%3E", 0),
         ("message=a&your_name=%E2%80%8B", 0),
         ("message=pay+5+dollars", 0),
+        // The earlier rules leave out the annotation of a reply.
+        ("message=a&reply_to=3&reply_name=Bo", 1),
         ("message=Link:http://a.%D1%80%D1%84", 2),
         ("message=Link:http://a.example/%3Fx%3D*", 2),
     ] {
         let [new, old] = in_two_versions(query, 5, earlier);
         let (by_new, by_old) = (executed(&new, &mut forum()), executed(&old, &mut forum()));
         assert_ne!(by_new.facts, by_old.facts, "{query}");
-        assert_eq!((judge(&new, &by_new, None), judge(&new, &by_old, None)), (Ok(()), Ok(())), "{query}");
+        assert_eq!(judge(&new, &by_new, None), Ok(()), "{query}");
+        assert!(judge(&new, &by_old, None).is_err(), "{query}");
         assert_eq!(judge(&old, &by_old, None), Ok(()));
-        assert!(judge(&old, &by_new, None).is_err(), "hubs that know no other rules are given none");
+        assert!(judge(&old, &by_new, None).is_err(), "{query}");
     }
 }
 

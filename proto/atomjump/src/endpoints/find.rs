@@ -42,12 +42,9 @@ const NAMELESS: &str = "anon";
 /// must stand together.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Sought {
-    typed: String,
     words: Vec<String>,
     /// Only hubs compare these, so that peers of all versions can be asked for the words.
     phrases: Vec<String>,
-    /// Whether texts are compared by [`normalize::for_search`], and not only without case.
-    is_normalized: bool,
     /// The search has the name of a visitor who gave none, such as "Anonym 423". This is the first word of that name.
     nameless: Option<String>,
 }
@@ -55,15 +52,10 @@ pub struct Sought {
 impl Sought {
     /// Reads what was typed; `None`: it is nothing, or too much.
     pub fn read(text: &str) -> Option<Self> {
-        Self::read_as(text, true)
-    }
-
-    /// The same; unless `is_normalized`, it finds what release 6f0cca18 finds.
-    pub fn read_as(typed: &str, is_normalized: bool) -> Option<Self> {
-        let text = if is_normalized { normalize::for_search(typed) } else { folded(typed) };
+        let text = normalize::for_search(text);
         let Query { words, phrases } = Query::parse(&text);
         let fits = text.chars().count() <= CHARS_MAX;
-        let sought = Self { typed: typed.to_owned(), words, phrases, is_normalized, nameless: None };
+        let sought = Self { words, phrases, nameless: None };
         (!sought.words.is_empty() && fits).then_some(sought)
     }
 
@@ -72,7 +64,8 @@ impl Sought {
     /// Rows have another number there, and the English word. So peers are not asked for these words, and the hub compares them.
     #[must_use]
     pub fn with_nameless_authors(mut self) -> Self {
-        let is_label = |word: &str| Words::all().iter().any(|words| self.fold(words.say("nobody")) == word);
+        let is_label =
+            |word: &str| Words::all().iter().any(|words| normalize::for_search(words.say("nobody")) == word);
         let is_name = |pair: &[String]| pair[1].parse::<u32>().is_ok() && is_label(&pair[0]);
         let Some(at) = self.words.windows(2).position(is_name) else { return self };
         let name: Vec<String> = self.words.drain(at..at + 2).collect();
@@ -88,25 +81,13 @@ impl Sought {
 
     /// The search that makes a peer of any version send a forum's encrypted rows. It tells the peer nothing.
     pub fn encrypted_rows() -> Self {
-        let typed = encryption::MARKER.to_owned();
-        let Query { words, phrases } = Query::parse(&typed);
-        Self { typed, words, phrases, is_normalized: true, nameless: None }
+        let Query { words, phrases } = Query::parse(encryption::MARKER);
+        Self { words, phrases, nameless: None }
     }
 
     /// Whether a peer takes encrypted rows for matches. All of them have the same text there.
     pub fn matches_encrypted_rows(&self) -> bool {
         self.has_words(encryption::MARKER)
-    }
-
-    /// The same search for peers that do not normalise.
-    pub fn without_normalizing(&self) -> Option<Self> {
-        let sought = Self::read_as(&self.typed, false)?;
-        Some(if self.nameless.is_some() { sought.with_nameless_authors() } else { sought })
-    }
-
-    /// Whether it needs a peer that normalises.
-    pub fn is_normalized(&self) -> bool {
-        self.is_normalized
     }
 
     /// Its words as one text, which can be read again.
@@ -116,14 +97,14 @@ impl Sought {
 
     /// Whether a message has all of its words. Its author's name is a part of it. Machines of all versions must find the same by this.
     pub fn is_in(&self, message: &v1::MessageStored) -> bool {
-        self.has_words(&self.fold(&message.text))
+        self.has_words(&normalize::for_search(&message.text))
     }
 
     /// Whether a reader sees all of it there. Most addresses of pictures have the name of the site in them.
     pub fn is_seen_in(&self, message: &v1::MessageStored) -> bool {
         self.is_in(message) && {
             let has_all = |text: &str| {
-                let seen = self.fold(&without_pictures(text));
+                let seen = normalize::for_search(&without_pictures(text));
                 self.has_words(&seen)
                     && self.phrases.iter().all(|phrase| query::plain(&seen).contains(phrase))
             };
@@ -138,25 +119,9 @@ impl Sought {
         }
     }
 
-    fn fold(&self, text: &str) -> String {
-        if self.is_normalized { normalize::for_search(text) } else { folded(text) }
-    }
-
     fn has_words(&self, text: &str) -> bool {
         self.words.iter().all(|word| text.contains(word.as_str()))
     }
-}
-
-/// Without case, in alphabets to which no letters are added any more: machines with older tables must find the same.
-fn folded(text: &str) -> String {
-    let mut folded = String::with_capacity(text.len());
-    for c in text.chars() {
-        match c {
-            '\0'..='\u{5ff}' | '\u{1e00}'..='\u{1fff}' => folded.extend(c.to_lowercase()),
-            c => folded.push(c),
-        }
-    }
-    folded
 }
 
 /// What a call asks for.

@@ -139,11 +139,7 @@ pub struct Draft<'a> {
 impl<'a> Draft<'a> {
     /// Drafts the message.
     pub fn of(call: &'a Call, session: Session<'_>) -> Self {
-        Self::by(call.request.edition(), call, session)
-    }
-
-    /// The same by other rules than the request names.
-    pub fn by(Edition { rules, addresses }: Edition, call: &'a Call, session: Session<'_>) -> Self {
+        let Edition { rules, addresses } = call.request.edition();
         let request = &call.request;
         let is_typing = request.params.get("typing") == Some(b"on");
         Self {
@@ -161,12 +157,6 @@ impl<'a> Draft<'a> {
                 request.params.text("message").unwrap_or_default()
             },
         }
-    }
-
-    /// The same author, with the text made by the rules that the request names.
-    pub fn with_requested_text(self) -> Self {
-        let Edition { rules, addresses } = self.call.request.edition();
-        Self { rules, addresses, ..self }
     }
 
     /// Whether the page that sent it knew the checksum.

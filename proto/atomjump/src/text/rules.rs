@@ -37,11 +37,6 @@ impl Edition {
         let addresses = if number < 3 { Addresses::Ascii } else { Addresses::International };
         Self { rules: Rules::of_number(number), addresses }
     }
-
-    /// This edition, and then those by which peers of earlier versions execute the same request.
-    pub fn and_earlier(self) -> impl Iterator<Item = Self> {
-        (0..=Rules::NEWEST).rev().map(Self::of_number).skip_while(move |edition| *edition != self)
-    }
 }
 
 impl From<Rules> for Edition {

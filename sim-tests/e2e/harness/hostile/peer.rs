@@ -133,7 +133,7 @@ impl<'a> Hostile<'a> {
         let (hub, outbound) = mpsc::channel(WAITING_MAX);
         let signer = Signer::new(&options.secret);
         let (version, key) = ("hostile".to_owned(), signer.key());
-        let hello = v1::Hello { cursor, version, restarted: true, key, ..Default::default() };
+        let hello = v1::Hello { cursor, version, restarted: true, key, ..v1::Hello::current() };
         let hostile = Self {
             options,
             me,

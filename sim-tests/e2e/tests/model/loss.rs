@@ -27,10 +27,7 @@ use crate::archive::{Key, lose, settled_without_lost_writes};
 async fn lie(address: String, head: Vec<u8>) -> Result<()> {
     let (sender, mut receiver) = mpsc::unbounded_channel();
     let say = |kind| sender.send(v1::PeerToHub { kind: Some(kind) }).ok().context("the stream has ended");
-    say(peer_to_hub::Kind::Hello(v1::Hello {
-        capabilities: vec![v1::Capability::Archive.into()],
-        ..Default::default()
-    }))?;
+    say(peer_to_hub::Kind::Hello(v1::Hello::current()))?;
     let mut client =
         eventually("listening", PATIENCE, || PeerServiceClient::connect(format!("http://{address}"))).await;
     let said = futures::stream::poll_fn(move |cx| receiver.poll_recv(cx));

@@ -109,8 +109,6 @@ struct Inner {
     misreported: BTreeSet<u32>,
     rng: StdRng,
     told: u64,
-    /// It names no capability, as the first release did.
-    is_old: bool,
 }
 
 /// A message, and how long it is held back.
@@ -121,15 +119,7 @@ impl MessageTamper {
     pub fn new(seed: u64) -> Self {
         let rng = StdRng::seed_from_u64(seed);
         let (faked, misreported) = Default::default();
-        Self(Arc::new(Mutex::new(Inner {
-            lie: None,
-            ever: false,
-            is_old: false,
-            faked,
-            misreported,
-            rng,
-            told: 0,
-        })))
+        Self(Arc::new(Mutex::new(Inner { lie: None, ever: false, faked, misreported, rng, told: 0 })))
     }
 
     /// Lies from now on, or no more. Connections that exist are to be broken for it to begin.
@@ -137,11 +127,6 @@ impl MessageTamper {
         let mut inner = self.0.lock();
         inner.lie = lie;
         inner.ever |= lie.is_some();
-    }
-
-    /// From its next connection on, hubs take it for a peer of the first release.
-    pub fn make_old(&self) {
-        self.0.lock().is_old = true;
     }
 
     /// Whether it was ever to lie.
@@ -175,7 +160,7 @@ impl MessageTamper {
 
     /// The connection as the peer is to have it.
     pub fn behind(&self, socket: Socket) -> io::Result<BoxedConnection> {
-        if !self.lied() && !self.0.lock().is_old {
+        if !self.lied() {
             return Ok(Box::new(socket));
         }
         let (near, far) = tokio::io::duplex(PIPE_BYTES);
@@ -198,12 +183,6 @@ impl MessageTamper {
     fn twist(&self, message: v1::PeerToHub) -> Vec<Said> {
         let inner = &mut *self.0.lock();
         let mut message = message;
-        if let (true, Some(Kind::Hello(hello))) = (inner.is_old, &mut message.kind) {
-            hello.capabilities.clear();
-        }
-        if let (true, Some(Kind::Rows(page))) = (inner.is_old, &mut message.kind) {
-            (page.names, page.has_all_names, page.has_asked_name, page.too_many_names) = Default::default();
-        }
         let Some(lie) = inner.lie else { return vec![(Duration::ZERO, message)] };
         let answers = matches!(message.kind, Some(Kind::Answer(_) | Kind::Rows(_)));
         let by = inner.rng.random_range(1..50);

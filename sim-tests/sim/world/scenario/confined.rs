@@ -7,9 +7,8 @@ use crate::world::{
     Failure, Pace, Shape, World, faults, liar::LIES, operator::Order, visitor::confidant::MARKER,
 };
 
-/// The first peers are trusted. The next one is of the first release, and the one after it lies.
+/// The first peers are trusted. The next one is an ordinary volunteer, and the one after it lies.
 const TRUSTED: usize = 4;
-const OLD: usize = TRUSTED;
 const LIAR: usize = TRUSTED + 1;
 
 pub(super) fn shape(_seed: u64) -> Shape {
@@ -20,7 +19,6 @@ pub(super) fn shape(_seed: u64) -> Shape {
 /// from the network are searched.
 pub(super) fn confined(world: &mut World) -> Result<(), Failure> {
     world.tune(|tuning| tuning.replicas = 2);
-    world.peers[OLD].tamper.make_old();
     world.peers.iter().for_each(|peer| peer.machine.net().watch_for(MARKER));
     begin(world)?;
     world.run_until("the newest level", secs(30), |world| {

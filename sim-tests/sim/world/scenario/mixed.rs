@@ -60,10 +60,9 @@ pub(super) fn chaos(world: &mut World) -> Result<(), Failure> {
     strikes(world, &faults::ALL, rounds)
 }
 
-/// Each use of a forum trims or evicts the windows of the others, so most requests ask peers, of which one is old and some lie.
+/// Each use of a forum trims or evicts the windows of the others, so most requests ask peers, of which some lie.
 pub(super) fn uncached(world: &mut World) -> Result<(), Failure> {
     world.tune(|tuning| tuning.window_mib = Some(0));
-    world.peers[0].tamper.make_old();
     begin(world)?;
     add_contenders(world, 3);
     world.add_watcher(0);

@@ -328,12 +328,8 @@ pub const SCENARIOS: &[Scenario] = &[
     Scenario::new("empty-forums", "forums are opened and left, for days", empty::empty_forums)
         .in_a(churn::many),
     Scenario::new("phases", "every fault in every phase", phased::phases),
-    Scenario::new(
-        "uncached",
-        "chaos, liars and old peers, and hubs without room for windows",
-        mixed::uncached,
-    )
-    .in_a(mixed::with_others),
+    Scenario::new("uncached", "chaos, liars, and hubs without room for windows", mixed::uncached)
+        .in_a(mixed::with_others),
     Scenario::new("chaos", "everything, overlapping, in any order", mixed::chaos),
     Scenario::new("promises", "what status promised is back after the loss of all hubs", promises::promises)
         .in_a(promises::shape),

@@ -13,9 +13,8 @@ use crate::world::{
     operator::Order,
 };
 
-/// The first peers are trusted. The next one is of the first release, and the one after it lies.
+/// The first peers are trusted. The next one is an ordinary volunteer, and the one after it lies.
 const TRUSTED: usize = 2;
-const OLD: usize = TRUSTED;
 const LIAR: usize = TRUSTED + 1;
 const HONEST: usize = TRUSTED + 2;
 /// How long old private messages may stay in the files of connected volunteers.
@@ -37,7 +36,6 @@ pub(super) fn private(world: &mut World) -> Result<(), Failure> {
         3 => world.tune(|tuning| tuning.window_mib = Some(0)),
         _ => {}
     }
-    world.peers[OLD].tamper.make_old();
     world.forbid_leaks_to(TRUSTED..);
     begin(world)?;
     until(world, "the newest level", |world| world.ledger.settings().0 == level::KNOWN)?;

@@ -14,7 +14,6 @@ use crate::world::{Failure, World, faults::Kind, operator::Order};
 pub(super) fn rotation(world: &mut World) -> Result<(), Failure> {
     world.ledger.keep_states();
     world.tune(|tuning| tuning.replicas = 3);
-    world.peers[0].tamper.make_old();
     world.forbid_leaks_to(0..);
     begin(world)?;
     until(world, "the newest level", |world| world.ledger.settings().0 == level::KNOWN)?;

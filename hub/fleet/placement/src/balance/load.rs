@@ -62,7 +62,6 @@ impl Load {
 
 /// How full the peers are, and how large and how much used the forums.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Usage {
     /// Of the connected peers. One that is not listed has room for everything.
     pub spaces: BTreeMap<PeerId, Space>,

@@ -1,7 +1,7 @@
 //! How much may happen, and when.
 
 use loop_proto::ids::PeerId;
-use loop_raft_store::machine::{HubState, Peer, level};
+use loop_raft_store::machine::{HubState, Peer};
 
 use super::standing::Patience;
 
@@ -81,7 +81,6 @@ impl Policy {
         if self.private_forums.is_empty() {
             return !self.patience(state).is_stranger(peer);
         }
-        let is_known = state.level() >= level::BY_TOKEN && peer.by_token.is_none();
-        is_known && self.private_forums.contains(&peer.owner)
+        peer.by_token.is_none() && self.private_forums.contains(&peer.owner)
     }
 }

@@ -3,7 +3,9 @@
 
 use core::net::IpAddr;
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
+use loop_proto::backoff::Backoff;
 use loop_proto::{
     ids::{ForumId, HubTime, PeerId, TaskId},
     v1::{InvitationCause, RejectReason},
@@ -24,6 +26,8 @@ const FAILED_FOR_MS: u64 = 600_000;
 const UNFINISHED_MAX: usize = 3;
 const UNFINISHED_FOR_MS: u64 = 600_000;
 const UNFINISHED_WITHIN_MS: u64 = 24 * 3_600_000;
+const UNFINISHED_PAUSE: Backoff =
+    Backoff::new(Duration::from_millis(UNFINISHED_FOR_MS), Duration::from_millis(UNFINISHED_WITHIN_MS));
 /// For how long after a false copy came its taker gets no others, milliseconds, while nobody knows whose fault it was.
 const FALSE_FOR_MS: u64 = 3_600_000;
 /// For how long it counts against who gave and who took it, milliseconds.
@@ -108,9 +112,10 @@ impl Refusals {
         }
         for (peer, Row { givers, ago_ms, .. }) in unfinished {
             let by_able = givers.iter().filter(|giver| able_givers.contains(giver)).count();
-            let doublings = by_able.saturating_sub(UNFINISHED_MAX).min(u64::BITS as usize - 1);
-            let pause_ms = UNFINISHED_FOR_MS.saturating_mul(1 << doublings);
-            if givers.len() >= UNFINISHED_MAX && ago_ms < pause_ms.min(UNFINISHED_WITHIN_MS) {
+            let failures = u32::try_from(by_able.saturating_sub(UNFINISHED_MAX) + 1).unwrap_or(u32::MAX);
+            if givers.len() >= UNFINISHED_MAX
+                && Duration::from_millis(ago_ms) < UNFINISHED_PAUSE.after(failures)
+            {
                 refusals.peers.entry(peer).or_insert(Obstacle::Unfinished);
             }
         }

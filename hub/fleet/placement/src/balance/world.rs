@@ -69,7 +69,7 @@ impl World {
     /// The anchor of this hub joins, as the next peer.
     pub fn anchor(&mut self, hub_id: u64) {
         let number = u8::try_from(self.state.peers().len() + 1).unwrap();
-        self.apply(command::Body::RaiseLevel(v1::RaiseLevel { level: machine::level::ANCHORS }));
+        self.apply(command::Body::RaiseLevel(v1::RaiseLevel { level: machine::level::KNOWN }));
         self.apply(command::Body::RegisterAnchor(v1::RegisterAnchor {
             hub_id,
             secret_hash: vec![number; 32].into(),

@@ -2,7 +2,7 @@
 
 use loop_atomjump::{Call, Executed, ForumWindow, Given, Rows, Whole, execute, execute_refused};
 use loop_proto::v1::{Endpoint, RejectionCode, fact::Kind};
-use loop_raft_store::machine::{self, bounds::Bounds};
+use loop_raft_store::machine::{self, bounds::Bounds, level};
 
 use super::*;
 
@@ -284,7 +284,6 @@ fn plugins_of_a_forums_only_peer_hide_messages_and_a_peer_without_any_must_show_
         let forum = log.state.forum(ForumId::new(id).unwrap()).unwrap();
         is_held(&log.state, forum, peer, hides_nothing)
     };
-    assert!(!is_held(&log, 1, true), "not all hubs look at it yet");
     log.apply(command::Body::RaiseLevel(v1::RaiseLevel { level: level::KNOWN }));
     assert_eq!([true, false].map(|hides_nothing| is_held(&log, 1, hides_nothing)), [true, false]);
     let secret_hash = vec![2; 32].into();

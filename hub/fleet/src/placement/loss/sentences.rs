@@ -44,6 +44,7 @@ impl Loss {
         }
     }
 
+    /// Says what the loss of all hubs would cost, and what the operator can do about it.
     pub fn cost_with_advice(&self) -> String {
         let advice =
             if self.has_archive { "" } else { ". `hubctl archive on` keeps an encrypted archive on peers" };
@@ -172,9 +173,7 @@ impl Loss {
         } else if !self.copies.is_empty() {
             format!("the archive is behind, because no peer that keeps it is connected: start one, {ADD}")
         } else if self.has_volunteers {
-            format!(
-                "no peer keeps the archive yet: if this lasts, start one of version 0.3.0 or later, {ADD}"
-            )
+            format!("no peer keeps the archive yet: if this lasts, start another one, {ADD}")
         } else {
             format!("no peer keeps the archive yet: invite a volunteer, {ADD}")
         }

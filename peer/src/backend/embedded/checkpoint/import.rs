@@ -85,7 +85,6 @@ pub struct ImportReport {
 
 /// The result of importing a file, a folder or an archive.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct ImportOutcome {
     /// How many files were read.
     pub files: usize,
@@ -101,7 +100,6 @@ pub struct ImportOutcome {
 
 /// Why an import has stopped.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct ImportFailure {
     /// The file or folder that was being read.
     pub file: PathBuf,

@@ -19,7 +19,7 @@ use super::{
     error::failed,
     free_pages::{self, Pages, Reclaimer},
     gathering::Gathering,
-    index_damage, joining, name_index, rows, search_index, search_tables, undo,
+    index_damage, joining, name_index, rows, search_index, upgrade,
 };
 use crate::{
     backend::{BackendError, ROOM_EVERY},
@@ -418,8 +418,7 @@ fn write_changes(connection: &mut Connection, changes: &[Change], through: u64) 
     name_index::fill(&transaction)?;
     // The cursor never falls, so that a repeated record cannot move it back.
     let cursor = rows::cursor(&transaction)?.max(through);
-    undo::follow_cursor(&transaction, cursor)?;
-    search_tables::follow_cursor(&transaction, cursor)?;
+    upgrade::drop_downgrade_triggers(&transaction)?;
     rows::set_cursor(&transaction, cursor)?;
     transaction.commit()
 }

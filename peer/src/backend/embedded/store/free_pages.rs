@@ -1,7 +1,7 @@
 //! Returns the pages of deleted rows to the file system. SQLite would otherwise keep them in its file for ever.
 //!
 //! New databases use incremental auto-vacuum, which works in short transactions. Those of earlier releases need one
-//! full `VACUUM` to be converted, and these releases can still open them afterwards.
+//! full `VACUUM` to be converted.
 
 use std::{fs, time::Duration};
 
@@ -43,7 +43,7 @@ impl Pages {
     }
 
     /// A conversion copies all data, so it must free a good part of the file.
-    fn is_worth_converting(&self) -> bool {
+    pub fn is_worth_converting(&self) -> bool {
         self.has_surplus(KEPT_BYTES) && self.free * 4 >= self.all
     }
 }
@@ -86,17 +86,8 @@ impl Reclaimer {
     }
 }
 
-/// Converts the database of an earlier release, of any size, if much of it is free.
-pub fn convert_at_start(connection: &Connection) {
-    let is_worth_it = Pages::of(connection).is_ok_and(|pages| pages.is_worth_converting());
-    if is_worth_it && is_incremental(connection) == Ok(false) {
-        convert(connection);
-        // The next checkpoint shrinks the files if this one cannot.
-        let _ = truncate(connection);
-    }
-}
-
-fn convert(connection: &Connection) {
+/// Switches a database to incremental auto-vacuum, which copies all of its data.
+pub fn convert(connection: &Connection) {
     tracing::info!("compacting the database once, to return the space of deleted forums");
     // It takes twice the size of the database in free space, and a failure changes nothing.
     if let Err(error) = connection.execute_batch("PRAGMA auto_vacuum = INCREMENTAL; VACUUM") {
@@ -108,7 +99,8 @@ fn log_bytes(connection: &Connection) -> u64 {
     connection.path().and_then(|path| fs::metadata(format!("{path}-wal")).ok()).map_or(0, |meta| meta.len())
 }
 
-fn is_incremental(connection: &Connection) -> rusqlite::Result<bool> {
+/// Returns whether the database uses incremental auto-vacuum.
+pub fn is_incremental(connection: &Connection) -> rusqlite::Result<bool> {
     Ok(pragma(connection, "PRAGMA auto_vacuum")? == 2)
 }
 

@@ -9,7 +9,8 @@ use rusqlite::{Connection, TransactionBehavior, params};
 use super::{
     error::failed,
     search_index,
-    search_tables::{self, CURRENT, EARLIER},
+    search_tables::{self, CURRENT},
+    upgrade::EARLIER,
 };
 use crate::backend::BackendError;
 

@@ -27,6 +27,7 @@ mod search_index;
 mod search_tables;
 mod snapshot;
 mod undo;
+mod upgrade;
 mod vanished;
 mod verification;
 mod wholeness;
@@ -95,11 +96,7 @@ impl Store {
         // SQLite gives the files it makes beside this one the same rights.
         files::open_private(&dir.join(DATABASE)).map_err(fatal)?;
         let mut connection = writer::connect(&dir.join(DATABASE), mode)?;
-        free_pages::convert_at_start(&connection);
-        // A peer on a full disk must still start, and a forum without a note only counts as protected.
-        let _ = passwords::note_unknown(&connection);
-        // If this fails, the writer tries again.
-        let _ = name_index::build(&mut connection);
+        upgrade::on_open(&mut connection);
         let cursor = rows::cursor(&connection).map_err(failed)?;
         let writer = Writer::start(connection, cursor, mode)?;
         let (readers, lock) = (Arc::new(Readers::new(dir.join(DATABASE))), Mutex::new(Some(lock)));

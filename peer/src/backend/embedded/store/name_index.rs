@@ -1,7 +1,7 @@
 //! Finds the authors who use a name in a forum, at a cost that does not grow with its messages or its other names.
 //!
 //! An ordinary index lists the messages by their exact name, its *spelling*. A table lists each forum's spellings with their look,
-//! which SQL cannot compute: triggers add them without one, also under an earlier release, and the writer fills it in. A spelling
+//! which SQL cannot compute: triggers add them without one, and the writer fills it in. A spelling
 //! without a look is a candidate for every name, so no answer depends on how far the writer is.
 //!
 //! Only the first ten authors of a name matter, but the index is not in that order. So a scan from the forum's first message takes turns
@@ -19,8 +19,7 @@ const FILLED_MAX: usize = 4096;
 const AUTHORS_IN_A_TURN: usize = 32;
 const MESSAGES_IN_A_TURN: usize = 64;
 
-/// An earlier release keeps all of this current, so it is no new version of the tables. A release that changes [`look_of_name`] must
-/// clear the looks.
+/// A release that changes [`look_of_name`] must clear the looks.
 const TABLES: &str = "
 CREATE INDEX ssshout_by_name ON tbl_ssshout (int_layer_id, var_username, ifnull(int_author_id, 0), int_ssshout_id, date_when_shouted)
     WHERE enm_active = 'true';
@@ -74,7 +73,7 @@ pub fn exists(connection: &Connection) -> rusqlite::Result<bool> {
     connection.prepare_cached("SELECT 1 FROM sqlite_schema WHERE name = 'name_spellings'")?.exists([])
 }
 
-/// Builds the index of a database that an earlier release has left.
+/// Builds the index if the database lacks it.
 pub fn build(connection: &mut Connection) -> rusqlite::Result<()> {
     if exists(connection)? {
         return Ok(());

@@ -1,7 +1,7 @@
 //! Remembers when the password of each forum last changed. Only hubs have the passwords, so if their state is lost, this tells which
 //! forums a backup knows the current password of, and which never had one.
 //!
-//! The notes are rows of `meta`, which no digest covers and older versions ignore. A forum without a note may have any password.
+//! The notes are rows of `meta`, which no digest covers. A forum without a note may have any password.
 
 use std::collections::BTreeMap;
 

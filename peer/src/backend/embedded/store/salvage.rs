@@ -37,7 +37,6 @@ const SUBSCRIPTIONS: &str = "tbl_layer_subscription";
 
 /// A database that is only read, and what could be learnt about it.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Salvage {
     /// Its file, which may be missing.
     pub path: PathBuf,

@@ -5,7 +5,8 @@ use rusqlite::{Connection, config::DbConfig};
 use super::error::failed;
 use crate::backend::BackendError;
 
-/// Version of the tables below. A newer one is refused, an older one would be brought up to date here.
+/// This is the version of the tables below. A newer one is refused. It must not rise while a hub can go back to the previous release,
+/// because that release must open the database of its anchor.
 pub const VERSION: i32 = 4;
 
 /// What brings a database from each version to the next.
@@ -109,21 +110,15 @@ DROP TABLE IF EXISTS php_session;
 PRAGMA secure_delete = OFF;
 ";
 
-/// Messages by id, which SQLite keeps at the end of each entry. An older version minds no index, so this is no new version of the
-/// tables, and a peer can go back.
+/// Indexes messages by id, which SQLite keeps at the end of each entry. It is no step, because a release that lacks it keeps it current.
 const BY_ID: &str = "CREATE INDEX IF NOT EXISTS ssshout_by_id ON tbl_ssshout (int_layer_id)";
-
-/// The version of the tables in release e4db57e.
-const FORMAT_1_VERSION: i32 = 2;
-
-const NOTE_FORMAT_1: &str = "INSERT OR IGNORE INTO meta VALUES ('format', 1)";
 
 /// How long the log may be between two transactions, bytes. It keeps the length of the longest one otherwise.
 const LOG_BYTES_MAX: i64 = 16 << 20;
 
 /// Sets the connection up and makes the tables.
 pub fn prepare(connection: &mut Connection) -> Result<(), BackendError> {
-    // Takes effect only before the first page is written. `free_pages` converts older databases.
+    // Takes effect only before the first page is written. `upgrade` converts older databases.
     if connection.pragma_query_value(None, "page_count", |row| row.get::<_, u32>(0)).map_err(failed)? == 0 {
         connection.pragma_update(None, "auto_vacuum", "INCREMENTAL").map_err(failed)?;
     }
@@ -133,10 +128,6 @@ pub fn prepare(connection: &mut Connection) -> Result<(), BackendError> {
     connection.pragma_update(None, "journal_size_limit", LOG_BYTES_MAX).map_err(failed)?;
     cache_statements(connection).map_err(failed)?;
     let version = version(connection)?;
-    if version == FORMAT_1_VERSION && is_format_1(connection).map_err(failed)? {
-        // `export` brings the tables up to date, but not the cursor.
-        connection.execute_batch(NOTE_FORMAT_1).map_err(failed)?;
-    }
     // The version and its tables come together: each step is one transaction.
     for (from, step) in (0..).zip(STEPS).skip(usize::try_from(version).unwrap_or(usize::MAX)) {
         let transaction = connection.transaction().map_err(failed)?;
@@ -152,14 +143,6 @@ pub fn prepare(connection: &mut Connection) -> Result<(), BackendError> {
 pub fn cache_statements(connection: &Connection) -> rusqlite::Result<()> {
     connection.set_prepared_statement_cache_capacity(40);
     connection.set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_QPSG, true).map(drop)
-}
-
-/// Whether release e4db57e wrote the database.
-pub fn is_format_1(connection: &Connection) -> rusqlite::Result<bool> {
-    // A first start of today's program passes through that version too, with a cursor of 0.
-    let sql = "SELECT (user_version = ?1 OR EXISTS (SELECT 1 FROM meta WHERE name = 'format' AND value = 1)) \
-               AND (SELECT value FROM meta WHERE name = 'cursor') > 0 FROM pragma_user_version";
-    connection.query_row(sql, [FORMAT_1_VERSION], |row| row.get(0))
 }
 
 /// The version of a database's tables. Refuses one that a newer program has made.

@@ -11,7 +11,8 @@ use rusqlite::{Connection, TransactionBehavior, params};
 
 use super::{
     rows::{self, MESSAGE_COLUMNS},
-    search_tables::{self, CURRENT, EARLIER, LONG_FORUM_MESSAGES},
+    search_tables::{self, CURRENT, LONG_FORUM_MESSAGES},
+    upgrade::{self, EARLIER},
 };
 
 /// Fewer messages stay in the queue, because each transaction makes a segment that has to be merged later.
@@ -27,7 +28,7 @@ const GRAM: usize = 3;
 const PREFIXES_MAX: usize = 2;
 
 /// Merging segments is much of the cost of indexing. FTS5 would by default begin a new segment after 1 MiB, which is in the middle of an
-/// ordinary batch, and would merge four at a time. The index stores these settings, and earlier releases accept them.
+/// ordinary batch, and would merge four at a time. The index stores these settings.
 const SETTINGS: &str = "
 INSERT INTO word_index (word_index, rank) VALUES ('hashsize', 2 * 1024 * 1024);
 INSERT INTO word_index (word_index, rank) VALUES ('automerge', 8);
@@ -74,7 +75,7 @@ fn next_step(connection: &Connection, is_busy: bool) -> rusqlite::Result<Option<
 fn carry_out(connection: &mut Connection, step: &Step) -> rusqlite::Result<()> {
     let transaction = connection.transaction_with_behavior(TransactionBehavior::Immediate)?;
     match step {
-        Step::TakeOver => search_tables::take_over(&transaction)?,
+        Step::TakeOver => upgrade::take_over_search_index(&transaction)?,
         Step::Create => search_tables::create(&transaction)?,
         Step::AddForum(forum) => search_tables::add_forum(&transaction, *forum)?,
         Step::IndexBatch => index_batch(&transaction)?,
@@ -392,18 +393,11 @@ mod tests {
     }
 
     #[test]
-    fn a_downgrade_empties_the_index_and_an_upgrade_keeps_the_long_forums_of_the_earlier_one() {
+    fn an_upgrade_keeps_the_long_forums_of_an_earlier_index() {
         let dir = tempfile::tempdir().unwrap();
         let mut connection = connect(dir.path());
         let rare = vec![message(1, FORUM, "Rhubarb"), message(2, 17, "rhubarb")];
         write(&mut connection, &[filler(LONG_FORUM_MESSAGES - 1), rare].concat());
-        assert_eq!(indexed(&mut connection), [(FORUM, LONG_FORUM_MESSAGES)]);
-        super::super::disk::write_group(&mut connection, &[], 2).unwrap();
-        assert_eq!(found(&connection, "hub", true), (vec![1], 1), "this release moves the cursor too");
-
-        rows::set_cursor(&connection, 3).unwrap();
-        assert_eq!(has_rows(&connection, "word_index", 1), Ok(false));
-        assert_eq!(found(&connection, "hub", true), (vec![1], 4096));
         index_as_earlier_release(&connection);
         rows::write(&connection, &message(3, FORUM, "a hub")).unwrap();
 
@@ -412,6 +406,77 @@ mod tests {
         assert_eq!(search_tables::exist(&connection, EARLIER), Ok(false));
         assert_eq!(indexed(&mut connection), [(FORUM, LONG_FORUM_MESSAGES + 1)]);
         assert_eq!(index_damage::agrees(&connection, FORUM), Ok(true));
+    }
+
+    /// Release 1.0.0 adds this to each search index that it creates or takes over.
+    const TRIGGER_OF_1_0_0: &str = "
+        INSERT OR REPLACE INTO meta VALUES ('word-cursor', 0);
+        CREATE TRIGGER word_after_downgrade AFTER UPDATE ON meta
+        WHEN new.name = 'cursor' AND new.value > old.value AND new.value > (SELECT value FROM meta WHERE name = 'word-cursor')
+        BEGIN
+            INSERT INTO word_index (word_index) VALUES ('delete-all');
+            DELETE FROM word_queue;
+            UPDATE word_forums SET is_indexed = 0;
+            UPDATE meta SET value = 0x7fffffffffffffff WHERE name = 'word-cursor';
+        END";
+
+    /// Puts the database of a release's first peer into `dir`.
+    fn unpack_database(archive: &Path, dir: &Path) {
+        let unpacked = tempfile::tempdir().unwrap();
+        let xz = lzma_rust2::XzReader::new(std::fs::File::open(archive).unwrap(), true);
+        tar::Archive::new(xz).unpack(unpacked.path()).unwrap();
+        std::fs::copy(unpacked.path().join("peer-1").join(DATABASE), dir.join(DATABASE)).unwrap();
+    }
+
+    /// The recorded forums are too short for an index, so the test adds a long forum and indexes it as the release would.
+    #[test]
+    fn a_database_of_each_release_keeps_its_search_index_and_its_undo_table_after_the_next_write() {
+        const LONG_FORUM: u32 = 900_000;
+        let releases = Path::new(env!("CARGO_MANIFEST_DIR")).join("../sim-tests/e2e/releases");
+        let listed = std::fs::read_to_string(releases.join("releases.txt")).unwrap();
+        let names =
+            listed.lines().filter(|line| !line.starts_with('#')).filter_map(|line| line.split(' ').next());
+        let mut with_undo_rows = 0;
+        for release in names {
+            let dir = tempfile::tempdir().unwrap();
+            unpack_database(&releases.join(release).join("sled.tar.xz"), dir.path());
+            let mut connection = connect(dir.path());
+            connection.execute_batch("BEGIN").unwrap();
+            for id in (1_000_000..).take(LONG_FORUM_MESSAGES as usize) {
+                rows::write(&connection, &message(id, LONG_FORUM, "tea")).unwrap();
+            }
+            connection.execute_batch("COMMIT").unwrap();
+            if release == "380f5b27" {
+                while step(&mut connection, false).unwrap() {}
+                connection.execute_batch(TRIGGER_OF_1_0_0).unwrap();
+            } else {
+                index_as_earlier_release(&connection);
+            }
+            let count = |sql| connection.query_row(sql, [], |row| row.get::<_, u32>(0)).ok();
+            let undo_rows = count("SELECT count(*) FROM undo");
+            with_undo_rows += u32::from(undo_rows > Some(0));
+
+            let store = Store::open(dir.path(), WriteMode::WhenTold).unwrap();
+            for _ in 0..2 {
+                store.write(vec![], store.durable() + 1).and_then(|()| store.flush()).unwrap();
+                // The trigger would empty the index, and the writer would then build it again.
+                assert_eq!(
+                    count("SELECT count(*) FROM meta WHERE name LIKE '%-cursor'"),
+                    Some(0),
+                    "{release}"
+                );
+            }
+            assert_eq!(count("SELECT count(*) FROM undo"), undo_rows, "{release}");
+            assert_eq!(
+                count("SELECT count(*) FROM sqlite_schema WHERE name LIKE '%downgrade'"),
+                Some(0),
+                "{release}"
+            );
+            let in_index = count("SELECT count(*) FROM word_index WHERE rowid >= 1000000");
+            assert_eq!(in_index, Some(LONG_FORUM_MESSAGES), "{release}");
+            assert_eq!(search_tables::has_forum(&connection, LONG_FORUM), Ok(true), "{release}");
+        }
+        assert!(with_undo_rows >= 2);
     }
 
     #[test]

@@ -1,29 +1,17 @@
-//! Creates and removes the tables of the search index, and takes over the index of an earlier release.
-//!
-//! Releases up to 0.4.0 index every forum, in tables whose names begin with `search_`. Today's index has only the *long* forums, and its
-//! names begin with `word_`. So a peer that goes back to such a release builds its own index, and never takes this one for complete.
+//! Creates and removes the tables of the search index, which has only the *long* forums.
 
 use rusqlite::Connection;
-
-use super::rows;
 
 /// A forum is long from so many messages on. Hubs search shorter ones themselves, and a scan of them is quick.
 pub const LONG_FORUM_MESSAGES: u32 = 4096;
 
 /// The prefix of today's tables and triggers.
 pub const CURRENT: &str = "word_";
-/// The prefix that earlier releases use.
-pub const EARLIER: &str = "search_";
 
 /// The index stores neither texts nor positions. A release that changes `normalize::for_search` must build it anew.
 const EMPTY_INDEX: &str = "
 CREATE VIRTUAL TABLE word_index USING fts5(tokens, content = '', contentless_delete = 1, detail = none, tokenize = 'ascii');
 CREATE TABLE word_queue (id INTEGER PRIMARY KEY) STRICT;
-";
-
-const RENAME_EARLIER_INDEX: &str = "
-ALTER TABLE search_index RENAME TO word_index;
-ALTER TABLE search_queue RENAME TO word_queue;
 ";
 
 /// The triggers count each forum's messages, and queue those that change in an indexed forum.
@@ -47,20 +35,6 @@ CREATE TRIGGER word_delete AFTER DELETE ON tbl_ssshout BEGIN
 END;
 ";
 
-/// An earlier release would leave this index out of its scrubs. It moves the cursor without the `word-cursor`, which empties the index.
-/// The highest possible value then keeps the trigger from firing again, until [`follow_cursor`] replaces it after an upgrade.
-const EMPTY_AFTER_DOWNGRADE: &str = "
-INSERT OR REPLACE INTO meta VALUES ('word-cursor', 0);
-CREATE TRIGGER word_after_downgrade AFTER UPDATE ON meta
-WHEN new.name = 'cursor' AND new.value > old.value AND new.value > (SELECT value FROM meta WHERE name = 'word-cursor')
-BEGIN
-    INSERT INTO word_index (word_index) VALUES ('delete-all');
-    DELETE FROM word_queue;
-    UPDATE word_forums SET is_indexed = 0;
-    UPDATE meta SET value = 0x7fffffffffffffff WHERE name = 'word-cursor';
-END;
-";
-
 /// Whether the database has an index whose names begin with `prefix`.
 pub fn exist(connection: &Connection, prefix: &str) -> rusqlite::Result<bool> {
     connection.prepare_cached("SELECT 1 FROM sqlite_schema WHERE name = ?1 || 'index'")?.exists([prefix])
@@ -72,25 +46,9 @@ pub fn create(connection: &Connection) -> rusqlite::Result<()> {
     watch_messages(connection)
 }
 
-/// Makes an earlier release's index the current one, so that long forums can be searched right after an upgrade.
-pub fn take_over(connection: &Connection) -> rusqlite::Result<()> {
-    remove(connection, CURRENT)?;
-    remove_triggers(connection, EARLIER)?;
-    connection.execute_batch(RENAME_EARLIER_INDEX)?;
-    watch_messages(connection)?;
-    connection
-        .execute("UPDATE word_forums SET is_indexed = 1 WHERE messages >= ?1", [LONG_FORUM_MESSAGES])?;
-
-    // The queue takes the messages of short forums out of the index.
-    connection.execute_batch(
-        "INSERT OR IGNORE INTO word_queue SELECT int_ssshout_id FROM tbl_ssshout \
-         WHERE int_layer_id IN (SELECT forum FROM word_forums WHERE NOT is_indexed) ORDER BY int_ssshout_id",
-    )
-}
-
-fn watch_messages(connection: &Connection) -> rusqlite::Result<()> {
+/// Counts the messages, and adds the triggers that keep the counts and the queue current.
+pub fn watch_messages(connection: &Connection) -> rusqlite::Result<()> {
     connection.execute_batch(COUNTS)?;
-    connection.execute_batch(EMPTY_AFTER_DOWNGRADE)?;
     connection.execute_batch(&format!(
         "CREATE INDEX word_forums_due ON word_forums (forum) WHERE messages >= {LONG_FORUM_MESSAGES} AND NOT is_indexed"
     ))
@@ -117,12 +75,6 @@ pub fn has_forum(connection: &Connection, forum: u32) -> rusqlite::Result<bool> 
     Ok(exist(connection, CURRENT)? && connection.prepare_cached(sql)?.exists([forum])?)
 }
 
-/// Shows that a release which knows these tables is about to move the cursor.
-pub fn follow_cursor(connection: &Connection, through: u64) -> rusqlite::Result<()> {
-    let sql = "UPDATE meta SET value = ?1 WHERE name = 'word-cursor'";
-    connection.prepare_cached(sql)?.execute([rows::signed(through)]).map(drop)
-}
-
 /// Removes the tables and triggers of one index, as far as they exist.
 pub fn remove(connection: &Connection, prefix: &str) -> rusqlite::Result<()> {
     remove_triggers(connection, prefix)?;
@@ -133,5 +85,6 @@ pub fn remove(connection: &Connection, prefix: &str) -> rusqlite::Result<()> {
 /// Removes only the triggers of one index, which reads none of its pages.
 pub fn remove_triggers(connection: &Connection, prefix: &str) -> rusqlite::Result<()> {
     let drop_trigger = |name| connection.execute_batch(&format!("DROP TRIGGER IF EXISTS {prefix}{name}"));
+    // Only an index of release 1.0.0 has the last one, until the first write.
     ["insert", "update", "delete", "after_downgrade"].into_iter().try_for_each(drop_trigger)
 }

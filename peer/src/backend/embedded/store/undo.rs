@@ -18,8 +18,6 @@ pub const BYTES_MIN: u64 = 64 << 10;
 pub const BYTES_MAX: u64 = 4 << 20;
 
 /// `position` adds up the sizes of the rows, so the oldest ones are found without a scan.
-///
-/// Older versions would leave this table out of their scrubs. They move the cursor without the `undo-cursor`, which empties it.
 const SCHEMA: &str = "
 CREATE TABLE undo (
     position INTEGER PRIMARY KEY,
@@ -27,10 +25,6 @@ CREATE TABLE undo (
     forum INTEGER NOT NULL,
     message BLOB NOT NULL
 ) STRICT;
-INSERT OR IGNORE INTO meta VALUES ('undo-cursor', 0);
-CREATE TRIGGER IF NOT EXISTS undo_after_downgrade AFTER UPDATE ON meta
-WHEN NEW.name = 'cursor' AND NEW.value > (SELECT value FROM meta WHERE name = 'undo-cursor')
-BEGIN DELETE FROM undo; END;
 ";
 
 /// The table is made when it is first needed, because a peer must start on a full disk.
@@ -62,12 +56,6 @@ pub fn keep(connection: &Connection, touched: &Touched) -> rusqlite::Result<()> 
         connection.prepare_cached("DELETE FROM undo WHERE position <= ?1")?.execute([too_old])?;
     }
     Ok(())
-}
-
-/// Shows that a version which knows the table is about to move the cursor.
-pub fn follow_cursor(connection: &Connection, through: u64) -> rusqlite::Result<()> {
-    let sql = "UPDATE meta SET value = ?1 WHERE name = 'undo-cursor'";
-    connection.prepare_cached(sql)?.execute([rows::signed(through)]).map(drop)
 }
 
 /// Gives the messages that the recovered server knows the forms that they had at its last record.
@@ -111,7 +99,7 @@ pub fn forget_through(connection: &Connection, through: u64) -> rusqlite::Result
 #[cfg(test)]
 mod tests {
     use super::{
-        super::{Store, WriteMode, files::DATABASE},
+        super::{Store, WriteMode},
         *,
     };
 
@@ -161,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn earlier_forms_go_with_a_scrub_with_their_forum_and_under_an_older_version() {
+    fn earlier_forms_go_with_a_scrub_and_with_their_forum() {
         let (_dir, store) = history(BYTES_MIN);
         store.scrub(2).unwrap();
         store.scrub(4).unwrap();
@@ -170,10 +158,6 @@ mod tests {
         let (_dir, store) = history(BYTES_MIN);
         store.write(vec![Change::DropForum(FORUM)], 5).unwrap();
         store.flush().unwrap();
-        assert_eq!(recovered(&store, 1, 1), None);
-
-        let (dir, store) = history(BYTES_MIN);
-        rows::set_cursor(&Connection::open(dir.path().join(DATABASE)).unwrap(), 5).unwrap();
         assert_eq!(recovered(&store, 1, 1), None);
     }
 }

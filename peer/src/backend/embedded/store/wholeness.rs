@@ -14,7 +14,7 @@ use rusqlite::{Connection, ErrorCode, OpenFlags};
 use super::{
     error::failed,
     files::{DATABASE, LOCK, refused},
-    schema,
+    schema, upgrade,
 };
 use crate::backend::BackendError;
 
@@ -74,7 +74,7 @@ fn first_damage(connection: &Connection, within: Duration) -> rusqlite::Result<S
 pub fn is_format_1(dir: &Path) -> bool {
     let connection = Connection::open_with_flags(dir.join(DATABASE), OpenFlags::SQLITE_OPEN_READ_ONLY);
     // Opening the database for use reports one that is missing or damaged.
-    connection.and_then(|connection| schema::is_format_1(&connection)).unwrap_or(false)
+    connection.and_then(|connection| upgrade::is_format_1(&connection)).unwrap_or(false)
 }
 
 /// Whether a process uses the folder.

@@ -23,7 +23,7 @@ use super::{
     disk::{Disk, Job, Message, Progress, QUEUE_BATCHES, Shared, write_group},
     error::{NO_ROOM, failed},
     free_pages::{Pages, Reclaimer},
-    joining, schema,
+    joining, schema, upgrade,
 };
 use crate::backend::BackendError;
 
@@ -320,6 +320,7 @@ impl Drop for Writer {
 /// Opens the one connection that writes, and brings the tables up to date.
 pub fn connect(path: &Path, mode: WriteMode) -> Result<Connection, BackendError> {
     let mut connection = Connection::open(path).map_err(failed)?;
+    upgrade::note_format_1(&connection).map_err(failed)?;
     schema::prepare(&mut connection)?;
     if mode == WriteMode::WhenTold {
         connection.pragma_update(None, "synchronous", "OFF").map_err(failed)?;
