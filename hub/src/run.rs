@@ -205,7 +205,13 @@ impl Parts {
         if let Some(hall) = &self.assist {
             spawn(hall.clone().take_care(down.clone()));
         }
+        let log = self.log.clone();
+        let gate = self.gate.clone();
         let mut duties = vec![
+            spawn(async move {
+                log.wait_for_served_level().await;
+                gate.open();
+            }),
             spawn(keep_metrics_small(metrics)),
             spawn(membership.clone().follow()),
             spawn(membership.clone().watch_disk(self.env.clone())),
@@ -215,10 +221,10 @@ impl Parts {
                 self.raft.clone(),
                 self.log.clone(),
             )),
-            spawn(membership.clone().place_leader()),
+            self.spawn_gated(membership.clone().place_leader()),
             spawn(membership.settle()),
             spawn(membership::finish_joint_config(self.changes.clone(), self.raft.clone())),
-            spawn(membership::register(
+            self.spawn_gated(membership::register(
                 self.changes.clone(),
                 self.raft.clone(),
                 self.mesh.group.clone(),
@@ -229,12 +235,12 @@ impl Parts {
             spawn(raft::succeed(self.elections())),
             spawn(self.scrubber.clone().run(self.config.hub_id.get(), self.raft.clone(), self.log.clone())),
             spawn(self.link_keeper().run()),
-            spawn(loop_hub_consensus::rotation::finish(
+            self.spawn_gated(loop_hub_consensus::rotation::finish(
                 self.mesh.group.clone(),
                 self.log.clone(),
                 self.raft.clone(),
             )),
-            spawn(loop_hub_fleet::peers::record_facts(
+            self.spawn_gated(loop_hub_fleet::peers::record_facts(
                 self.mesh.clone(),
                 self.log.clone(),
                 self.raft.clone(),
@@ -243,19 +249,19 @@ impl Parts {
             spawn(sizes::watch(self.env.clone(), self.log.clone(), self.held())),
             spawn(self.windows.cache.clone().tidy()),
             spawn(async move { health.run(down).await }),
-            spawn(self.sites().run_duties(self.raft.clone())),
-            spawn(leader::run(self.leader())),
-            spawn(admin::run_checks(self.admin())),
-            spawn(admin::run_encryption(self.admin(), self.env.sink())),
-            spawn(admin::watch_newer_data(self.admin())),
-            spawn(admin::run_archive(self.admin(), self.env.sink(), self.archived_settings())),
+            self.spawn_gated(self.sites().run_duties(self.raft.clone())),
+            self.spawn_gated(leader::run(self.leader())),
+            self.spawn_gated(admin::run_checks(self.admin())),
+            self.spawn_gated(admin::run_encryption(self.admin(), self.env.sink())),
+            self.spawn_gated(admin::watch_newer_data(self.admin())),
+            self.spawn_gated(admin::run_archive(self.admin(), self.env.sink(), self.archived_settings())),
             spawn(self.mesh.realtime.clone().tell_lists(self.shutdown.clone())),
             spawn(self.mesh.realtime.clone().take_care(self.shutdown.clone())),
         ];
         duties.extend(memory::start(self));
-        let choice = self.config.serve_choice();
-        duties
-            .extend(choice.map(|serve| spawn(admin::choose_at_start(self.admin(), serve == Serve::Anybody))));
+        if let Some(serve) = self.config.serve_choice() {
+            duties.push(self.spawn_gated(admin::choose_at_start(self.admin(), serve == Serve::Anybody)));
+        }
         for at in 0..self.config.realtime.servers.len() {
             let io = self.env.plain().clone();
             let dial = move |addr: SocketAddr| {
@@ -269,9 +275,9 @@ impl Parts {
             duties.push(spawn(self.mesh.realtime.clone().storm(self.shutdown.clone())));
         }
         duties.push(spawn(self.cluster_config.clone().run(self.raft.clone())));
-        duties.push(spawn(self.people.mail.clone().run()));
+        duties.push(self.spawn_gated(self.people.mail.clone().run()));
         let io = self.env.plain().clone();
-        duties.push(spawn(loop_hub_chat::webhooks::run(self.sites().0, self.raft.clone(), io)));
+        duties.push(self.spawn_gated(loop_hub_chat::webhooks::run(self.sites().0, self.raft.clone(), io)));
         let key = self.env.tls().map(|tls| tls.key());
         duties.extend(
             key.map(|key| spawn(tls::keep_join_string(self.config.clone(), self.mesh.group.clone(), key))),
@@ -281,6 +287,16 @@ impl Parts {
                 .map(|renewal| spawn(renewal.run_as_duty(self.log.clone(), self.raft.clone()))),
         );
         duties
+    }
+
+    /// Starts a duty once the gate is open. Only what forms the cluster, or concerns this hub's own machine, starts before.
+    fn spawn_gated(&self, duty: impl Future<Output = ()> + Send + 'static) -> JoinHandle<()> {
+        let gate = self.gate.clone();
+        let duty = duty.boxed();
+        spawn(async move {
+            gate.opened().await;
+            duty.await;
+        })
     }
 
     fn archived_settings(&self) -> v1::ArchiveSettings {
@@ -304,7 +320,7 @@ impl Parts {
         let mut for_peers = self.for_peers();
         let mut servers = Vec::from_iter(self.start_anchor(for_peers.clone()));
         for_peers = self.enrolment().mount(for_peers);
-        // Release e4db57e serves operators on this port. Without --hub-listen, it is also where hubs pass on their questions.
+        // Without --hub-listen, this port is also where hubs join and pass on their operators' questions.
         for_peers = admin::mount(for_peers, AdminContext { guard: guard.clone(), ..self.admin() });
         let checker = guard.clone();
         for_peers = mount_for_operators(for_peers, None, Arc::new(move |call| Ok(checker.check(call)?)));
@@ -369,7 +385,9 @@ impl Parts {
     }
 
     fn port(&self, acceptor: Box<dyn Acceptor>, connections_max: usize) -> Port {
-        let config = HttpConfig { connections_max, drain_timeout: DRAIN_WITHIN, ..HttpConfig::default() };
+        let gate = self.gate.clone();
+        let config =
+            HttpConfig { connections_max, drain_timeout: DRAIN_WITHIN, gate, ..HttpConfig::default() };
         Port { acceptor, config, down: self.shutdown.clone() }
     }
 
@@ -452,6 +470,7 @@ impl Parts {
             static_dir: self.config.static_dir.clone(),
             offers: self.live.offers.clone(),
             drain_timeout: DRAIN_WITHIN,
+            gate: self.gate.clone(),
             ..usual
         };
         let mounts = mounts::mounts(

@@ -1,19 +1,19 @@
 //! Bugs this system could have, each to be switched on in a simulation to see whether its checks notice.
 //!
 //! Owns their names and the switch. A hook is one condition beside the line it breaks. Only the cargo feature
-//! `breakages`, which nothing that ships turns on, compiles the switch in; without it [`is_on`] is constantly false
+//! `breakages`, which nothing that ships turns on, compiles the switch in; without it [`Bug::is_on`] is constantly false
 //! and the hooks are gone. Never knows what a hook does.
 
-/// Defines an enum of bugs, with their names and descriptions.
-macro_rules! bug_enum {
-    ($(#[$attribute:meta])+ $bugs:ident { $($variant:ident, $name:literal, $about:literal;)+ }) => {
-        $(#[$attribute])+
+/// Defines [`Bug`], with the names and descriptions of its variants.
+macro_rules! bugs {
+    ($(#[doc = $about:literal] $variant:ident = $name:literal,)+) => {
+        /// A bug that a simulation can switch on.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-        pub enum $bugs {
+        pub enum Bug {
             $(#[doc = $about] $variant,)+
         }
 
-        impl $bugs {
+        impl Bug {
             /// All of them.
             pub const ALL: &[Self] = &[$(Self::$variant),+];
 
@@ -39,34 +39,7 @@ macro_rules! bug_enum {
     };
 }
 
-/// Defines `Bug` from both lists, and `Breakage` from the first. That enum was released as exhaustive, so it must not grow.
-macro_rules! breakages {
-    (
-        $(#[doc = $about:literal] $variant:ident = $name:literal,)+
-        @internal
-        $(#[doc = $new_about:literal] $new_variant:ident = $new_name:literal,)+
-    ) => {
-        bug_enum! {
-            /// A bug that can be switched on.
-            Breakage { $($variant, $name, $about;)+ }
-        }
-
-        bug_enum! {
-            /// Any bug that a simulation can switch on, including those that [`Breakage`] does not offer.
-            Bug { $($variant, $name, $about;)+ $($new_variant, $new_name, $new_about;)+ }
-        }
-
-        impl From<Breakage> for Bug {
-            fn from(breakage: Breakage) -> Self {
-                match breakage {
-                    $(Breakage::$variant => Self::$variant,)+
-                }
-            }
-        }
-    };
-}
-
-breakages! {
+bugs! {
     /// A hub answers a browser as soon as a peer has answered, committed or not.
     AckBeforeCommit = "ack-before-commit",
     /// A peer saves its cursor first and the rows later.
@@ -121,8 +94,6 @@ breakages! {
     LostSync = "lost-sync",
     /// A hub's vote is not written down.
     VoteNotDurable = "vote-not-durable",
-    /// This switch does nothing, because openraft never lets a restarted leader lead on in its old term.
-    LeadRestored = "lead-restored",
     /// A hub that starts from a snapshot gives out message ids from the first one again.
     IdReuseAfterFailover = "id-reuse-after-failover",
     /// A snapshot leaves out which requests were answered.
@@ -217,9 +188,6 @@ breakages! {
     SharedFileReleased = "shared-file-released",
     /// A peer that is short of space gives up a copy although too few others stay.
     EvictedTooEarly = "evicted-too-early",
-
-    // New bugs go below this marker.
-    @internal
     /// An archive-only peer does not get what only volunteers hold.
     VolunteerDataUnarchived = "volunteer-data-unarchived",
     /// Status counts on a volunteer's copy that is out of reach.
@@ -273,24 +241,6 @@ thread_local! {
     static ON: std::cell::Cell<Option<Bug>> = const { std::cell::Cell::new(None) };
 }
 
-/// Switches one on, on this thread, and whichever was on off.
-#[cfg(feature = "breakages")]
-pub fn switch_on(breakage: Option<Breakage>) {
-    Bug::switch_on(breakage.map(Bug::from));
-}
-
-/// Whether it is on, on this thread.
-#[cfg(feature = "breakages")]
-pub fn is_on(breakage: Breakage) -> bool {
-    Bug::from(breakage).is_on()
-}
-
-/// Never: the switch is not compiled in.
-#[cfg(not(feature = "breakages"))]
-pub const fn is_on(_breakage: Breakage) -> bool {
-    false
-}
-
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;
@@ -313,13 +263,13 @@ mod tests {
     #[cfg(feature = "breakages")]
     #[test]
     fn one_is_on_at_a_time_and_none_unless_somebody_says_so() {
-        let on = || Breakage::ALL.iter().copied().filter(|breakage| is_on(*breakage)).collect::<Vec<_>>();
+        let on = || Bug::ALL.iter().copied().filter(|breakage| breakage.is_on()).collect::<Vec<_>>();
         assert!(on().is_empty());
-        for breakage in Breakage::ALL {
-            switch_on(Some(*breakage));
+        for breakage in Bug::ALL {
+            Bug::switch_on(Some(*breakage));
             assert_eq!(on(), [*breakage]);
         }
-        switch_on(None);
+        Bug::switch_on(None);
         assert!(on().is_empty());
     }
 }

@@ -38,7 +38,7 @@ fn has_safe_defaults(details: &v1::Details) -> bool {
 impl Command {
     /// Packs this command for the log.
     pub fn into_body(self) -> Body {
-        // `level::needed` is a `const fn`, which cannot decode the scope. So the command that carries this one states the level.
+        // `needed_level` does not decode the scope. So the command that carries this one states the level.
         let expected_version = match &self {
             Self::RestoreDetails(details) if has_safe_defaults(details) => SAFE_DEFAULTS_LEVEL.into(),
             Self::ChangeSiteWithExtras(change) if limits_new_forums(change.extras.as_ref()) => {

@@ -64,7 +64,6 @@ const fn expected(breakage: Bug) -> (&'static str, &'static [&'static str]) {
         // openraft's own assertions are there for it.
         Bug::VoteNotDurable => ("power-cuts", &["panicked", "the run's process fell"]),
         Bug::TornWriteTaken => ("nats-7564", &[STOPPED, "hubs hold one state", "one log"]),
-        Bug::LeadRestored => ("leader-restart", ONE_STATE),
         Bug::IdReuseAfterFailover | Bug::SnapshotForgetsRequests => SNAPSHOTS,
         Bug::SnapshotForgetsSessions => SNAPSHOTS,
         Bug::TimeFalls => ("clocks", &["ids are dense and increase"]),
@@ -110,11 +109,6 @@ const fn expected(breakage: Bug) -> (&'static str, &'static [&'static str]) {
         }
         Bug::FullForumClosed => ("empty-forums", &["only empty forums are closed"]),
     }
-}
-
-/// The bugs that can be switched on. `LeadRestored` has no effect, and exists only because it was released.
-pub fn breakages() -> impl Iterator<Item = &'static Bug> {
-    Bug::ALL.iter().filter(|breakage| **breakage != Bug::LeadRestored)
 }
 
 /// Whether a run with the bug has shown it: a rule that is there for it was broken.

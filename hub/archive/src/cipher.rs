@@ -21,7 +21,6 @@ const KEY_CHECK_BYTES: usize = 8;
 
 /// An encrypted chunk, and its name.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Piece {
     /// The SHA-256 of its bytes.
     pub hash: ContentHash,

@@ -7,7 +7,6 @@ use loop_proto::content::ContentHash;
 
 /// One reason.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum Error {
     /// There is no head.
     #[error("it has no archive")]

@@ -16,7 +16,6 @@ use crate::{
 
 /// One generation, as far as a head reaches.
 #[derive(Default)]
-#[non_exhaustive]
 pub struct Generation {
     /// Its head.
     pub head: v1::ArchiveHead,

@@ -36,7 +36,6 @@ pub struct RecoveryKey(pub(crate) [u8; KEY_BYTES]);
 
 /// Why there is no key. None of these quotes the text.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum KeyError {
     /// The file cannot be read.
     #[error(transparent)]

@@ -27,7 +27,6 @@ use crate::{
 };
 
 /// What a generation has given.
-#[non_exhaustive]
 pub struct Rebuilt {
     /// The state at the head's position.
     pub state: HubState,

@@ -11,7 +11,6 @@ use crate::{error::Error, selection::files_of};
 
 /// What the comparison has found.
 #[derive(Debug, Default)]
-#[non_exhaustive]
 pub struct Verified {
     /// How many messages the database shows.
     pub messages: u64,

@@ -19,7 +19,6 @@ use loop_proto::{
     sites::Denial,
     v1::Endpoint,
 };
-use tokio::time::timeout;
 
 use super::{
     answer_body::AnswerBody,
@@ -28,7 +27,7 @@ use super::{
     session::{self, Session},
     shim::{Refusal, ReplyContext},
 };
-use crate::gateway::{AccessRefusal, CallError};
+use crate::gateway::CallError;
 
 /// What hyper sends.
 pub type Answer = Response<AnswerBody>;
@@ -204,14 +203,13 @@ pub fn crowded() -> Answer {
 /// The answer to a call that was not served, with the reason: 503 where nothing was written, which makes AtomJump's browser try
 /// again, and 504 where the outcome is open.
 pub fn unserved(error: &CallError) -> Answer {
-    if let Some(refusal) = AccessRefusal::of(error) {
-        let (status, _) = refusal.statuses();
-        let mut answer = sentence(status, error.to_string());
-        answer.headers_mut().insert("loop-reason", HeaderValue::from_static(refusal.reason()));
-        return answer;
-    }
     let status = match error {
         CallError::Denied(denial) => return denied(denial),
+        CallError::Refused(refusal) => {
+            let mut answer = sentence(refusal.statuses().0, error.to_string());
+            answer.headers_mut().insert("loop-reason", HeaderValue::from_static(refusal.reason()));
+            return answer;
+        }
         CallError::Overloaded
         | CallError::NoLeader
         | CallError::NoPeer
@@ -440,16 +438,4 @@ fn insert(headers: &mut HeaderMap, name: HeaderName, value: &str) {
     if let Ok(value) = HeaderValue::from_str(value) {
         headers.insert(name, value);
     }
-}
-
-/// How much longer than a call's own time the edge waits before it answers in its place.
-pub const GRACE: Duration = Duration::from_millis(500);
-
-/// The result of a call. The gateway keeps the deadline itself; if it does not, the error is `late`.
-pub async fn in_time<T, E: From<CallError>>(
-    served: impl Future<Output = Result<T, E>>,
-    within: Duration,
-    late: CallError,
-) -> Result<T, E> {
-    timeout(within + GRACE, served).await.unwrap_or_else(|_| Err(late.into()))
 }

@@ -10,7 +10,6 @@ use http::{
     request::Parts,
 };
 use loop_atomjump::{Answer as Made, end_with_pictures, name_pictures};
-use loop_net::callers::counted;
 use loop_proto::{
     content::ContentHash,
     credentials::SESSION,
@@ -32,7 +31,7 @@ use super::{
     static_dir,
     statics::Statics,
 };
-use crate::gateway::{Change, ClientCall, Gateway};
+use crate::gateway::{Change, Gateway};
 
 /// Most files that are named in one answer.
 const NAMED_MAX: usize = 32;
@@ -46,7 +45,7 @@ pub fn newcomer(
     rules: &Rules,
     env: &dyn Environment,
     gateway: &dyn Gateway,
-) -> Result<(Newcomer, ClientCall), Refusal> {
+) -> Result<Newcomer, Refusal> {
     let head = shim::head(parts, rules)?;
     // Any page may open a WebSocket, and the browser adds the cookies that belong here. What is no browser names no page.
     let foreign = parts.headers.get(ORIGIN).filter(|page| !sender::is_own(page, &head.base_url));
@@ -60,14 +59,13 @@ pub fn newcomer(
     };
     if let Some(page) = foreign {
         // A site without a list lets every page frame its chat, but a frame does not give readers' addresses to that page.
-        let listed = gateway.framing_origins(call.call.forum_name().unwrap_or_default());
+        let listed = gateway.framing_origins(call.asker.forum_name().unwrap_or_default());
         if listed.is_empty() || !is_allowed(page, |origin| allows_origin(&listed, origin)) {
             return Err(Refusal::Foreign);
         }
     }
-    let forum = call.call.forum.ok_or(Refusal::NoForum)?;
-    let session_id = call.call.request.session_id.clone();
-    Ok((Newcomer { session_id, forum, from: counted(head.from) }, call.call))
+    let forum = call.asker.forum.ok_or(Refusal::NoForum)?;
+    Ok(Newcomer { session_id: call.asker.client.session_id, forum, address: head.from })
 }
 
 fn is_allowed(origin: &HeaderValue, is_listed: impl Fn(&str) -> bool) -> bool {

@@ -4,6 +4,8 @@ use std::{path::PathBuf, time::Duration};
 
 use loop_net::{live::Live, proxies::TrustedProxies};
 
+use super::gate::Gate;
+
 /// How the HTTP edge behaves. All fields have a sensible value in [`HttpConfig::default`].
 #[derive(Clone, Debug)]
 pub struct HttpConfig {
@@ -25,6 +27,8 @@ pub struct HttpConfig {
     pub untaken_bytes_max: usize,
     /// How long requests may go on after shutdown began.
     pub drain_timeout: Duration,
+    /// Requests wait until this is open.
+    pub gate: Gate,
     /// Most requests being answered at once over all connections; one more is told 503. Files get half of these places at most, and reads
     /// leave a quarter to what is written.
     pub requests_max: usize,
@@ -93,6 +97,7 @@ impl Default for HttpConfig {
             write_stall_timeout: Duration::from_secs(20),
             untaken_bytes_max: 512 * 1024 * 1024,
             drain_timeout: Duration::from_secs(3),
+            gate: Gate::default(),
             requests_max: 8_192,
             lasting_max: 12_000,
             url_bytes_max: 56 * 1024,

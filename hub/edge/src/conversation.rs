@@ -7,28 +7,30 @@ use loop_atomjump::{Revision, RevisionError, Unread, message_id};
 use serde_json::json;
 
 use crate::{
-    answer::{self, Answer, in_time},
-    gateway::{
-        CallError, ClientCall, ForumError, Forums, MessageError,
-        write::{Action, Client, Write},
-    },
+    answer::{self, Answer},
+    ask::{self, in_time},
+    gateway::{CallError, ForumError, Forums, MessageError, Query, Read, Script, write::Action},
+    shim::Call,
+    write_forms,
 };
 
 /// Edits the message `mid` if the call has a `message`; else adds or removes the reaction `emoji`.
-pub async fn revise(forums: &dyn Forums, call: &ClientCall, client: Client, within: Duration) -> Answer {
+pub async fn revise(forums: &dyn Forums, call: &Call, within: Duration) -> Answer {
     // A cookie alone would let any page make its visitors' browsers do this.
-    if client.is_foreign {
+    if call.asker.client.is_foreign {
         return answer::sentence(StatusCode::FORBIDDEN, "name your session in the field ses");
     }
-    let params = &call.params;
+    let params = &call.script.params;
     let revision = match (params.text("message"), params.text("emoji")) {
         (Some(text), None) => Some(Revision::Edit(text)),
         (None, Some(emoji)) => Some(Revision::React { emoji, is_on: params.non_empty("remove").is_none() }),
         _ => None,
     };
     let Some((id, revision)) = message_id(params.get("mid")).zip(revision) else { return incomplete() };
-    let Some(write) = Write::decode(call, client, Action::Revise(id, revision)) else { return incomplete() };
-    match in_time(forums.submit(write, within), within, CallError::Indeterminate).await {
+    let Some(write) = write_forms::with_action(call, Action::Revise(id, revision)) else {
+        return incomplete();
+    };
+    match in_time(forums.write(write, within), within, CallError::Indeterminate).await {
         Ok(_) => answer::json(StatusCode::OK, "{}"),
         Err(MessageError::Forum(ForumError::Unserved(error))) => answer::unserved(&error),
         Err(MessageError::Revision(error)) => answer::sentence(status_of(error), error.to_string()),
@@ -53,17 +55,19 @@ const fn status_of(error: RevisionError) -> StatusCode {
 
 /// Counts behind the message `after`, written at the second `at`. The answer names the session by its key, with which the page around
 /// a closed chat can count, and do nothing else.
-pub async fn unread(forums: &dyn Forums, call: ClientCall, within: Duration) -> Answer {
-    let (at, after) =
-        (call.params.text("at").unwrap_or_default(), call.params.text("after").unwrap_or_default());
+pub async fn unread(forums: &dyn Forums, call: Call, within: Duration) -> Answer {
+    let Call { asker, script: Script { params, .. }, .. } = call;
+    let at = params.text("at").unwrap_or_default();
+    let after = params.text("after").unwrap_or_default();
     let Some(marker) = at.parse().ok().zip(after.parse().ok()) else {
         return answer::sentence(
             StatusCode::BAD_REQUEST,
             "after and at must be the id and the time of the last message that was read",
         );
     };
-    let reader = call.params.text("reader").unwrap_or_else(|| call.request.session_id.clone());
-    match in_time(forums.unread(call, reader.clone(), marker, within), within, CallError::Timeout).await {
+    let reader = params.text("reader").unwrap_or_else(|| asker.client.session_id.clone());
+    let query = Query::Unread { reader: reader.clone(), marker };
+    match ask::read(forums, Read { asker, query }, within).await {
         Ok(Unread { count, for_reader, newest, is_complete }) => {
             let (at, after) = newest.unwrap_or(marker);
             let counted = json!({
@@ -71,6 +75,6 @@ pub async fn unread(forums: &dyn Forums, call: ClientCall, within: Duration) -> 
             });
             answer::json(StatusCode::OK, counted.to_string())
         }
-        Err(error) => answer::unserved(&error),
+        Err(error) => answer::unserved(&error.into_call_error()),
     }
 }

@@ -3,15 +3,14 @@
 //!
 //! Owns HTTP syntax, sessions in and out of requests, JSONP, time-outs and bounds towards clients. Never knows what a
 //! task, a record or an epoch is: behind the [`Gateway`](gateway::Gateway) that is the cluster's business.
-//! The rule which forum a request belongs to is written down in [`shim`].
+//! The rule which forum a request belongs to is written down in `shim.rs`.
 
-// Makes `Session::id`, the untyped secret that stays public for other programs, a compile error in this crate.
-#![deny(deprecated)]
-
+mod account_forms;
 mod answer;
 mod answer_body;
 mod api;
 mod appearance;
+mod ask;
 mod assets;
 mod assist;
 mod base_url;
@@ -24,6 +23,7 @@ mod environment;
 mod file_cache;
 mod files;
 mod forms;
+mod gate;
 mod icons;
 mod jsonp;
 mod mail_links;
@@ -46,13 +46,14 @@ mod sender;
 mod server;
 mod service;
 mod session;
-pub mod shim;
+mod shim;
 mod sites;
 mod slots;
 mod static_dir;
 mod statics;
 mod uploads;
 mod watching;
+mod write_forms;
 
 pub use answer_body::AnswerBody;
 pub use assets::prepare_assets;
@@ -60,6 +61,7 @@ pub use config::{HttpConfig, Offers};
 pub use dashboard::{Dashboard, Desk, NoOperator};
 pub use dates::header as date_header;
 pub use environment::Environment;
+pub use gate::Gate;
 pub use loop_hub_gateway as gateway;
 pub use loop_proto::session::key_of as session_key;
 pub use mount::{Introduces, Mount, Mounts, Newcomer};

@@ -8,10 +8,9 @@ use futures::future::BoxFuture;
 use http::{Request, Response};
 use http_body_util::Full;
 use hyper::body::Incoming;
-use loop_proto::ids::ForumKey;
 
 use super::route;
-use crate::gateway::{CallError, Forums};
+use crate::gateway::{CallError, Target};
 
 /// Where academics' devices connect.
 pub const DEVICES: &str = "/devices";
@@ -37,9 +36,9 @@ pub struct Newcomer {
     /// The key of its session; may be empty.
     pub session_id: String,
     /// The forum that its page shows.
-    pub forum: ForumKey,
-    /// Its address; `None`: that cannot be counted.
-    pub from: Option<IpAddr>,
+    pub forum: Target,
+    /// Its network address.
+    pub address: IpAddr,
 }
 
 /// Introduces browsers that look at the same forum to one another, at `/assist`. Implemented by the hub.
@@ -47,18 +46,14 @@ pub trait Introduces: Send + Sync + 'static {
     /// Whether they may ask now. Else the request is not handed over.
     fn admits(&self, newcomer: &Newcomer) -> Result<(), CallError>;
 
-    /// Answers one request of a page of ours, or of the forum's site. Its extensions hold the parsed `ClientCall`.
+    /// Answers one request of a page of ours, or of the forum's site.
     fn answer(&self, request: Request<Incoming>, newcomer: Newcomer) -> BoxFuture<'_, Response<Full<Bytes>>>;
 
     /// Whether some site lists this origin.
-    fn is_site_origin(&self, _origin: &str) -> bool {
-        false
-    }
+    fn is_site_origin(&self, origin: &str) -> bool;
 
     /// What the forum's readers have reported, as JSON. `None`: whoever asks is not its owner.
-    fn savings(&self, _asker: &Newcomer) -> Option<serde_json::Value> {
-        None
-    }
+    fn savings(&self, asker: &Newcomer) -> Option<serde_json::Value>;
 }
 
 /// Those that this hub has.
@@ -74,8 +69,6 @@ pub struct Mounts {
     pub devices: Option<Arc<dyn Mount>>,
     /// Metrics for Prometheus, at `/metrics`.
     pub metrics: Option<Arc<dyn Mount>>,
-    /// Forums for programs that speak gRPC.
-    pub forums: Option<Arc<dyn Forums>>,
 }
 
 impl Mounts {

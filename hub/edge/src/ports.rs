@@ -36,7 +36,7 @@ use tower::Service;
 
 use super::{
     config::HttpConfig,
-    dates,
+    dates, gate,
     mount::Mount,
     operators::Operators,
     programs::{self, ForumRpc, accept_forum_key},
@@ -79,14 +79,16 @@ impl Port {
     pub fn serve_peers(self, streams_max: u32, routes: Routes, io: Io) -> BoxFuture<'static, ()> {
         let limits = Limits { of_one_address_max: PEERS_OF_ONE_ADDRESS_MAX, ..self.grpc_limits("peers") };
         let http = server::grpc(streams_max, PEER_WINDOW_BYTES);
-        self.serve(http, limits, io.refusals().clone(), Resource::PeerConnections, dated(routes, io))
+        let service = dated(self.gated(answering(routes), gate::waits), io.clone());
+        self.serve(http, limits, io.refusals().clone(), Resource::PeerConnections, service)
     }
 
     /// Serves other hubs.
     pub fn serve_hubs(self, routes: Routes, io: Io) -> BoxFuture<'static, ()> {
         let limits = self.grpc_limits("hubs");
         let http = server::grpc(HUB_STREAMS_MAX, WINDOW_BYTES);
-        self.serve(http, limits, io.refusals().clone(), Resource::InternalConnections, dated(routes, io))
+        let service = dated(self.gated(answering(routes), gate::waits), io.clone());
+        self.serve(http, limits, io.refusals().clone(), Resource::InternalConnections, service)
     }
 
     /// Serves operators: `routes` to hubctl, and what their other programs and their browsers ask.
@@ -101,7 +103,8 @@ impl Port {
             async move { operators.answer(request).await.map(Body::new) }.boxed()
         };
         let limits = limits("operators", &self.config);
-        self.serve(protocol(), limits, refusals, Resource::InternalConnections, Box::new(service))
+        let service = self.gated(Box::new(service), gate::operator_waits);
+        self.serve(protocol(), limits, refusals, Resource::InternalConnections, service)
     }
 
     /// Serves servers of node-multi-server-chat, which come from `addresses`. Nobody else is answered, nor a browser on one of their machines,
@@ -121,6 +124,27 @@ impl Port {
         let limits = limits("mesh", &self.config);
         // The listed servers have a few connections each, so a full port does not show that the hub is overloaded.
         self.serve(protocol(), limits, Refusals::default(), Resource::InternalConnections, Box::new(service))
+    }
+
+    /// Puts the gate before `service`, for the paths that `waits` names.
+    fn gated(&self, service: Answering, waits: fn(&str) -> bool) -> Answering {
+        let service = Arc::new(service);
+        let gate = self.config.gate.clone();
+        let down = self.down.clone();
+        Box::new(move |request| {
+            if gate.is_open() || !waits(request.uri().path()) {
+                return service(request);
+            }
+            let service = service.clone();
+            let gate = gate.clone();
+            let down = down.clone();
+            Box::pin(async move {
+                match gate.opens_soon(&down).await {
+                    true => service(request).await,
+                    false => gate::refusal(&request).map(Body::new),
+                }
+            })
+        })
     }
 
     fn grpc_limits(&self, port: &'static str) -> Limits {
@@ -155,8 +179,7 @@ fn answering(routes: Routes) -> Answering {
 }
 
 /// Dates answers by the hub's clock. hyper would use the machine's, and a simulation would then send other bytes in each run.
-fn dated(routes: Routes, io: Io) -> Answering {
-    let service = answering(routes);
+fn dated(service: Answering, io: Io) -> Answering {
     Box::new(move |request| {
         let (answered, io) = (service(request), io.clone());
         Box::pin(async move {

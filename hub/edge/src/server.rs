@@ -3,7 +3,8 @@
 use std::{io, sync::Arc};
 
 use futures::future::BoxFuture;
-use hyper::server::conn::http1;
+use http::Request;
+use hyper::{body::Incoming, server::conn::http1};
 use hyper_util::{
     rt::{TokioExecutor, TokioTimer},
     server::conn::auto,
@@ -16,7 +17,14 @@ use loop_net::{
 use loop_proto::overload::Resource;
 use tokio_util::sync::CancellationToken;
 
-use super::{config::HttpConfig, environment::Environment, mount::Mounts, service::Edge};
+use super::{
+    answer::{self, Answer},
+    config::HttpConfig,
+    environment::Environment,
+    gate::{self, Gate},
+    mount::Mounts,
+    service::Edge,
+};
 use crate::gateway::Gateway;
 
 /// Room for a URL at its limit and the headers beside it.
@@ -45,11 +53,16 @@ pub fn serve(
     Box::pin(async move {
         let limits = limits("http", &config);
         let refusals = env.refusals();
-        let edge = Arc::new(Edge::new(config, gateway, mounts, env, shutdown.clone())?);
+        let door = Arc::new(Door {
+            gate: config.gate.clone(),
+            env: env.clone(),
+            down: shutdown.clone(),
+            edge: Edge::new(config, gateway, mounts, env, shutdown.clone())?,
+        });
         let service = move |request| {
-            let edge = edge.clone();
+            let door = door.clone();
             // hyper keeps room for this future as long as the connection is open. Without the box, that is 5 KiB.
-            Box::pin(async move { edge.answer(request).await })
+            Box::pin(async move { door.answer(request).await })
         };
         server::serve_counting(
             acceptors,
@@ -63,6 +76,24 @@ pub fn serve(
         .await;
         Ok(())
     })
+}
+
+/// The edge behind its gate.
+struct Door {
+    gate: Gate,
+    env: Arc<dyn Environment>,
+    down: CancellationToken,
+    edge: Edge,
+}
+
+impl Door {
+    async fn answer(&self, request: Request<Incoming>) -> Answer {
+        let must_wait = !self.gate.is_open() && gate::waits(request.uri().path());
+        if must_wait && !self.gate.opens_soon(&self.down).await {
+            return answer::dated(gate::refusal(&request), self.env.unix_seconds());
+        }
+        self.edge.answer(request).await
+    }
 }
 
 /// What a port on which HTTP is spoken allows.

@@ -5,25 +5,24 @@ mod join;
 mod sharing;
 mod typed;
 
-use std::{io, net::IpAddr, sync::Arc};
+use std::{io, net::IpAddr, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use futures::stream::StreamExt;
+use futures::stream::{BoxStream, StreamExt};
 use http::{Method, Request, StatusCode, header::UPGRADE, request::Parts};
 use hyper::body::{Body, Incoming};
 use loop_atomjump::Answer as Made;
 use loop_net::{buckets::Buckets, callers::FromThisMachine, forwarded};
 use loop_proto::{ids::ForumKey, overload::Resource, v1::Endpoint};
-use tokio::{
-    sync::SemaphorePermit,
-    time::{Instant, timeout},
-};
+use tokio::{sync::SemaphorePermit, time::Instant};
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    answer::{self, Answer, in_time},
+    account_forms,
+    answer::{self, Answer},
     answer_body::AnswerBody,
     appearance::PageLook,
+    ask::{self, in_time},
     assets, assist, base_url,
     body::{Bodies, Form, waits_for_continue},
     config::HttpConfig,
@@ -43,8 +42,12 @@ use super::{
     statics::{Public, Statics},
     uploads::{self, Uploads},
     watching::{self, Watching},
+    write_forms,
 };
-use crate::gateway::{CallError, ClientCall, Downloaded, Gateway, Identified};
+use crate::gateway::{
+    Asker, CallError, Change, Downloaded, FromReply, Gateway, Identified, MessageError, Query, Read, Script,
+    ScriptOutput,
+};
 
 /// Everything a request needs.
 pub struct Edge {
@@ -59,7 +62,7 @@ pub struct Edge {
     slots: Slots,
     watching: Watching,
     followers: programs::Followers,
-    services: Option<Services>,
+    services: Services,
     answers: measure::Answers,
     join_checks: Buckets<IpAddr>,
 }
@@ -93,9 +96,9 @@ impl Edge {
         let refusals = env.refusals();
         let statics = Statics::new(&config, gateway.clone(), mounts.assist.is_some(), refusals.clone())?;
         let watching = Watching::new(config.lasting_max, refusals.of(Resource::Connections), shutdown);
-        let served = |forums| ForumRpc::among(watching.clone(), forums, env.clone(), &config);
+        let rpc = ForumRpc::among(watching.clone(), gateway.clone(), env.clone(), &config);
         Ok(Self {
-            services: mounts.forums.clone().map(served).map(Services::new),
+            services: Services::new(rpc),
             rules,
             statics: Arc::new(statics),
             bodies: Bodies::new(
@@ -125,8 +128,8 @@ impl Edge {
             request.extensions_mut().insert(FromThisMachine);
         }
         let is_of_page = programs::web::is_call(&request);
-        if let Some(services) = self.services.as_ref().filter(|_| is_of_page || programs::is_call(&request)) {
-            let answer = self.program(services, request).await;
+        if is_of_page || programs::is_call(&request) {
+            let answer = self.program(request).await;
             self.answers.note("forum_service", programs::status::class(&answer), None, began.elapsed());
             let answer = if is_of_page { programs::web::to_page(answer) } else { answer };
             return answer::dated(answer, self.env.unix_seconds());
@@ -157,12 +160,11 @@ impl Edge {
             return self.lasting(route::label(Route::Assist), from, self.introduce(request).await);
         }
         let (parts, body) = request.into_parts();
-        let Answered { answer, label, forum, unread } = match &self.services {
-            Some(services) if route::is_api(parts.uri.path()) => {
-                let mut unread = Some(body);
-                simple(self.api(services, &parts, &mut unread).await, "api", unread)
-            }
-            _ => self.dispatch(&parts, body).await,
+        let Answered { answer, label, forum, unread } = if route::is_api(parts.uri.path()) {
+            let mut unread = Some(body);
+            simple(self.api(&parts, &mut unread).await, "api", unread)
+        } else {
+            self.dispatch(&parts, body).await
         };
         let (status, mut answer) = (answer.status().as_u16(), watching::outlasting(&parts, answer));
         let by_https = base_url::is_https(&parts, &self.config.trusted_proxies);
@@ -200,7 +202,7 @@ impl Edge {
         }
         if parts.method == Method::OPTIONS {
             let path = parts.uri.path();
-            let of_all_sites = match self.services.is_some() && programs::web::is_path(path) {
+            let of_all_sites = match programs::web::is_path(path) {
                 true => Some(programs::web::SENT),
                 false => {
                     route::is_for_all_sites(RequestPath::of(path).route(false)).then_some("last-event-id")
@@ -227,7 +229,7 @@ impl Edge {
             Route::ImageExists => uploads::exists(parts),
             Route::MissingImage => uploads::missing(),
             Route::File => self.file_or_invitation(parts, &head).await,
-            Route::Front if self.gateway.is_sites_only(head.is_local) => pages::plain_front(),
+            Route::Front if self.gateway.hosting(head.is_local).is_sites_only => pages::plain_front(),
             Route::Front => pages::front(&self.config, &head.base_url, &hubs()),
             Route::Site => return self.site(parts, &head, body).await,
             Route::Join => return self.join(parts, &head, body).await,
@@ -263,8 +265,9 @@ impl Edge {
 
     /// Returns whether `/embed` hands out the snippet of a forum outside sites. It does so only if that snippet would work.
     fn offers_forum(&self, parts: &Parts, head: &Head<'_>) -> bool {
-        let is_wanted = parts.uri.query() == Some("forum") || !self.gateway.has_sites();
-        is_wanted && !self.gateway.is_sites_only(head.is_local)
+        let hosting = self.gateway.hosting(head.is_local);
+        let is_wanted = parts.uri.query() == Some("forum") || !hosting.has_sites;
+        is_wanted && !hosting.is_sites_only
     }
 
     fn check_status(&self) -> Answer {
@@ -278,14 +281,16 @@ impl Edge {
 
     async fn site(&self, parts: &Parts, head: &Head<'_>, body: Incoming) -> Answered {
         let label = route::label(head.route);
-        let Some(forums) = &self.mounts.forums else {
-            return simple(answer::no_such_script(), label, Some(body));
-        };
         let read = self.bodies.read(body, head.from, waits_for_continue(&parts.headers)).await;
         let answer = match (read, self.slots.take(Wanted::Change)) {
             (Ok(json), Some(_slot)) => {
-                sites::answer(&**forums, (parts, head, &json.bytes), &*self.env, self.config.write_within)
-                    .await
+                sites::answer(
+                    &*self.gateway,
+                    (parts, head, &json.bytes),
+                    &*self.env,
+                    self.config.write_within,
+                )
+                .await
             }
             (Ok(_), None) => answer::crowded(),
             (Err(error), _) => answer::body_refused(error),
@@ -318,16 +323,16 @@ impl Edge {
         match shim::decode(parts, head, endpoint, form.bytes.clone(), &*self.env) {
             Ok(Parsed::Call(call)) => {
                 let label = route::label(Route::Peer(call.reply.endpoint));
-                let forum = call.call.forum;
+                let forum = call.asker.forum_key();
                 let is_page = call.reply.endpoint == Endpoint::ChatPage;
-                let origins =
-                    is_page.then(|| self.gateway.framing_origins(call.call.forum_name().unwrap_or_default()));
+                let origins = is_page
+                    .then(|| self.gateway.framing_origins(call.asker.forum_name().unwrap_or_default()));
                 if let Some(refusal) =
-                    origins.as_ref().and_then(|origins| sites::refuse_widget(&call.call, origins))
+                    origins.as_ref().and_then(|origins| sites::refuse_widget(&call, origins))
                 {
                     return simple(refusal, label, unread);
                 }
-                let mut answer = self.call(parts, *call).await;
+                let mut answer = self.call(*call).await;
                 if let Some(origins) = origins {
                     sites::limit_framing(&mut answer, &origins);
                     answer = assets::compress_first_visit(answer, parts).await;
@@ -352,17 +357,17 @@ impl Edge {
             Ok(asked) => asked,
             Err(answer) => return simple(answer, label, unread),
         };
-        let parsed = shim::parse(parts, head, Endpoint::Unspecified, form.bytes.clone(), &*self.env);
-        let Call { call, reply, .. } = match parsed {
+        let parsed = shim::decode(parts, head, Endpoint::Unspecified, form.bytes.clone(), &*self.env);
+        let Call { asker, script, reply, .. } = match parsed {
             Ok(Parsed::Call(call)) => *call,
             Ok(Parsed::Nothing(_) | Parsed::Running) => {
                 return simple(answer::no_such_script(), label, unread);
             }
             Err(refusal) => return simple(answer::refused(refusal), label, unread),
         };
-        let script = head.place.decoded.as_deref().unwrap_or_default().trim_start_matches('/');
-        let within = self.config.write_within;
-        let said = in_time(self.gateway.plugin(script, call, within), within, CallError::Timeout).await;
+        let path = head.place.decoded.as_deref().unwrap_or_default().trim_start_matches('/');
+        let output = ScriptOutput::Plugin(path.to_owned());
+        let said = self.read_script(asker, script, output, self.config.write_within).await;
         let answer = match said {
             Ok(said) => plugins::answer(&reply.callback, said),
             Err(error) => answer::unserved(&error),
@@ -373,13 +378,15 @@ impl Edge {
     /// A forum that somebody watches.
     async fn watch(&self, parts: &Parts, head: &Head<'_>) -> Answer {
         let Some(place) = self.watching.enter(head.from) else { return answer::crowded() };
-        let Call { call, reply, .. } = match self.reader(parts, head) {
+        let Call { asker, script, reply, .. } = match self.reader(parts, head) {
             Ok(reader) => reader,
             Err(refusal) => return answer::refused(refusal),
         };
-        let within = self.config.read_within;
-        let served = self.gateway.watch(call, watching::through(&parts.headers), within);
-        match in_time(served, within, CallError::Timeout).await {
+        let output = ScriptOutput::Changes(watching::through(&parts.headers));
+        match self
+            .read_script::<BoxStream<'static, Change>>(asker, script, output, self.config.read_within)
+            .await
+        {
             Ok(mut changes) => {
                 if self.mounts.assist.is_some() {
                     let gateway = self.gateway.clone();
@@ -399,12 +406,12 @@ impl Edge {
     /// What somebody looks for in a forum.
     async fn search(&self, parts: &Parts, head: &Head<'_>) -> Answer {
         let Some(_slot) = self.slots.take(Wanted::Look) else { return answer::crowded() };
-        let Call { call, reply, .. } = match self.reader(parts, head) {
+        let Call { asker, script, reply, .. } = match self.reader(parts, head) {
             Ok(reader) => reader,
             Err(refusal) => return answer::refused(refusal),
         };
-        let within = self.config.search_within;
-        let mut found = in_time(self.gateway.search(call, within), within, CallError::Timeout).await;
+        let mut found =
+            self.read_script(asker, script, ScriptOutput::Search, self.config.search_within).await;
         if let Some(origin) = NewOrigin::of(&head.base_url, &*self.gateway) {
             found = found.map(|made| origin.answer(made, &reply.named, &*self.gateway));
         }
@@ -414,10 +421,9 @@ impl Edge {
     }
 
     async fn unread(&self, parts: &Parts, head: &Head<'_>) -> Answer {
-        let Some(forums) = &self.mounts.forums else { return answer::no_such_script() };
         let mut answer = match (self.slots.take(Wanted::Look), self.reader(parts, head)) {
             (Some(_slot), Ok(reader)) => {
-                conversation::unread(&**forums, reader.call, self.config.read_within).await
+                conversation::unread(&*self.gateway, reader, self.config.read_within).await
             }
             (None, _) => answer::crowded(),
             (_, Err(refusal)) => answer::refused(refusal),
@@ -428,17 +434,13 @@ impl Edge {
 
     async fn revise(&self, parts: &Parts, head: &Head<'_>, body: Incoming) -> Answered {
         let (label, mut unread) = (route::label(head.route), Some(body));
-        let Some(forums) = &self.mounts.forums else {
-            return simple(answer::no_such_script(), label, unread);
-        };
         let (form, _slot) = match self.asked(parts, head, &mut unread, Wanted::Change).await {
             Ok(asked) => asked,
             Err(answer) => return simple(answer, label, unread),
         };
         let answer = match shim::decode(parts, head, Endpoint::HideMessage, form.bytes.clone(), &*self.env) {
             Ok(Parsed::Call(call)) if parts.method == Method::POST => {
-                let client = shim::client_of(parts, &call.call, &call.reply.session);
-                conversation::revise(&**forums, &call.call, client, self.config.write_within).await
+                conversation::revise(&*self.gateway, &call, self.config.write_within).await
             }
             Ok(_) => conversation::incomplete(),
             Err(refusal) => answer::refused(refusal),
@@ -452,7 +454,7 @@ impl Edge {
             return Err(Refusal::Method);
         }
         match shim::decode(parts, head, Endpoint::SearchChat, Bytes::new(), &*self.env)? {
-            Parsed::Call(call) if call.call.forum.is_some() => Ok(*call),
+            Parsed::Call(call) if call.asker.forum.is_some() => Ok(*call),
             _ => Err(Refusal::NoForum),
         }
     }
@@ -489,40 +491,61 @@ impl Edge {
         self.bodies.rewritten(form, pairs).map_err(answer::body_refused)
     }
 
-    async fn call(&self, parts: &Parts, call: Call) -> Answer {
-        let Call { call, door, reply } = call;
-        let HttpConfig { read_within: read, write_within: write, .. } = self.config;
-        let stops_typing = shim::stops_typing(&call);
-        let origin = NewOrigin::of(&call.request.base_url, &*self.gateway);
+    /// Makes the read of one of AtomJump's routes. `T` is the type of reply that `output` names.
+    async fn read_script<T: FromReply>(
+        &self,
+        asker: Asker,
+        script: Script,
+        output: ScriptOutput,
+        within: Duration,
+    ) -> Result<T, CallError> {
+        let read = Read { asker, query: Query::Script(script, output) };
+        ask::read(&*self.gateway, read, within).await.map_err(MessageError::into_call_error)
+    }
+
+    async fn call(&self, call: Call) -> Answer {
+        let origin = NewOrigin::of(&call.asker.client.base_url, &*self.gateway);
         let look = self.look_of_page(&call);
-        let mut told = match door {
-            Door::Read => in_time(self.gateway.read(call, read), read, CallError::Timeout).await,
+        let mut told = match call.door {
+            Door::Read => {
+                self.read_script(call.asker, call.script, ScriptOutput::Rendered, self.config.read_within)
+                    .await
+            }
             Door::Write => {
-                let submitted = match shim::write_of(parts, &call, &reply.session) {
-                    Ok(typed) => self.gateway.submit_and_show(typed, call, write),
+                let write = match write_forms::decode(&call) {
+                    Ok(write) => write,
                     Err(refusal) => return answer::refused(refusal),
                 };
-                in_time(submitted, write, CallError::Indeterminate).await
+                let stops_typing = shim::stops_typing(&call.script);
+                let within = self.config.write_within;
+                let shown = self.gateway.write_and_show(write, call.script, within);
+                match in_time(shown, within, CallError::Indeterminate).await {
+                    // AtomJump's page asks for this again at once, and for ever, until it is told that it is done. The notice lapses.
+                    Err(CallError::TooFast(_)) if stops_typing => {
+                        return answer::nothing_removed(&call.reply, self.env.unix_seconds());
+                    }
+                    told => told,
+                }
             }
-            Door::Account => return self.account(call, reply).await,
-            Door::Download => return self.download(call, &reply).await,
+            Door::Account => return Box::pin(self.account(call)).await,
+            Door::Download => return Box::pin(self.download(call)).await,
         };
-        // AtomJump's page asks for this again at once, and for ever, until it is told that it is done. What then stays goes by itself.
-        if stops_typing && matches!(told, Err(CallError::TooFast(_))) {
-            return answer::nothing_removed(&reply, self.env.unix_seconds());
-        }
+        let reply = &call.reply;
         if let Some(origin) = origin {
             told = told.map(|made| origin.answer(made, &reply.named, &*self.gateway));
         }
         if let Some(look) = look {
             told = told.map(|page| look.apply(page.naming(&reply.named)));
         }
-        self.told(&reply, told)
+        self.told(reply, told)
     }
 
-    async fn download(&self, call: ClientCall, reply: &ReplyContext) -> Answer {
-        let within = self.config.download_within;
-        match in_time(self.gateway.download(call, within), within, CallError::Timeout).await {
+    async fn download(&self, call: Call) -> Answer {
+        let reply = &call.reply;
+        match self
+            .read_script(call.asker, call.script, ScriptOutput::Download, self.config.download_within)
+            .await
+        {
             Ok(Downloaded::Whole(made)) => self.told(reply, Ok(made)),
             Ok(Downloaded::Streamed { content_type, parts }) => {
                 let head = Made { status: 200, content_type, ..Made::default() };
@@ -533,17 +556,19 @@ impl Edge {
     }
 
     /// Returns the appearance of the site whose chat page is asked for.
-    fn look_of_page(&self, call: &ClientCall) -> Option<PageLook> {
-        let forums = self.mounts.forums.as_ref().filter(|_| call.request.endpoint() == Endpoint::ChatPage)?;
-        Some(PageLook::new(forums.appearance(call.forum_name()?, true)?, &call.params))
+    fn look_of_page(&self, call: &Call) -> Option<PageLook> {
+        let name = call.asker.forum_name().filter(|_| call.script.endpoint == Endpoint::ChatPage)?;
+        Some(PageLook::new(self.gateway.appearance(name, true)?, &call.script.params))
     }
 
     /// A call after which the session may go on under another id.
-    async fn account(&self, call: ClientCall, reply: ReplyContext) -> Answer {
-        let (next, within) = (reply.session.next(&*self.env), self.config.write_within);
-        let served = timeout(within + answer::GRACE, self.gateway.account(call, next.key(), within)).await;
-        let Identified { answer, goes_on_as_next } =
-            served.unwrap_or_else(|_| Identified::as_before(Err(CallError::Indeterminate)));
+    async fn account(&self, call: Call) -> Answer {
+        let reply = call.reply;
+        let next = reply.session.next(&*self.env);
+        let (request, wording) = account_forms::decode(call.asker, &call.script, next.key());
+        let Identified { reply: outcome, goes_on_as_next } =
+            ask::account(&*self.gateway, request, self.config.write_within).await;
+        let answer = outcome.map(|outcome| wording.answer(outcome));
         if !goes_on_as_next || !reply.may_go_on {
             return self.told(&reply, answer);
         }
@@ -604,7 +629,7 @@ impl Edge {
             Err(refusal) => return simple(answer::refused(refusal), label, unread),
         };
         let (within, token) = (self.config.write_within, link.token.clone());
-        let followed = self.gateway.follow(link, within);
+        let followed = self.gateway.follow_link(link, within);
         let answer = match in_time(followed, within, CallError::Indeterminate).await {
             Ok(outcome) => mail_links::page(parts, outcome, || self.gateway.link_back(&token)),
             Err(error) => answer::unserved(&error),

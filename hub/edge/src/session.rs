@@ -17,7 +17,7 @@ use loop_proto::{
 };
 
 use super::environment::Environment;
-use crate::gateway::write::SessionKind;
+use crate::gateway::SessionKind;
 
 /// Length of a minted id, PHP's own: 26 characters of 5 bits.
 const MINTED_LEN: usize = 26;
@@ -48,8 +48,7 @@ const NEXT_COOKIE: &str = "ses_next";
 #[derive(Clone, PartialEq, Eq)]
 pub struct Session {
     /// 1 to 32 of `[A-Za-z0-9,-]`; empty for robots, files and everything else without a session. A secret.
-    #[deprecated(note = "use `secret()` or `key()`")]
-    pub id: String,
+    id: String,
     /// Whether the answer has to set the cookie.
     pub set_cookie: bool,
     /// Whether the browser named it, so that it can name it again.
@@ -57,15 +56,18 @@ pub struct Session {
 }
 
 impl Session {
-    #[expect(deprecated, reason = "the only place that writes the untyped field")]
     fn new(secret: SessionSecret<'_>, set_cookie: bool, given: bool) -> Self {
         Self { id: secret.expose().to_owned(), set_cookie, given }
     }
 
     /// What the browser presents.
-    #[expect(deprecated, reason = "the only place that reads the untyped field")]
     pub fn secret(&self) -> SessionSecret<'_> {
         SessionSecret::new(&self.id)
+    }
+
+    /// Returns the same session, whose cookie is set or not.
+    pub fn with_cookie(self, set_cookie: bool) -> Self {
+        Self { set_cookie, ..self }
     }
 
     /// No session at all.
@@ -247,7 +249,6 @@ impl<'a> Cookies<'a> {
 }
 
 #[cfg(test)]
-#[expect(deprecated, reason = "the field is public, so it stays tested")]
 mod tests {
     use super::*;
 

@@ -26,7 +26,8 @@ use loop_atomjump::{
 };
 use loop_net::{callers::FromThisMachine, live::Live, proxies::TrustedProxies};
 use loop_proto::{
-    ids::ForumKey,
+    credentials::SITE,
+    ids::{ForumKey, RequestId},
     php_params::{self, Limits, Params, TooMuch},
     session::SessionSecret,
     v1::{self, Endpoint},
@@ -42,16 +43,10 @@ use super::{
     sender,
     session::{Cookies, Session},
 };
-use crate::gateway::{
-    ClientCall, Opening,
-    write::{Action, Client, Write},
-};
+use crate::gateway::{Asker, Client, Script, Target};
 
 /// Longest header value passed on to a peer, bytes; longer ones are left out.
 const PASSED_ON_BYTES_MAX: usize = 4 * 1024;
-
-/// The most bytes in the encoded form of a write. The log takes 256 KiB, which includes the request's cookie and base URL.
-const LOGGED_BYTES_MAX: usize = 240 * 1024;
 
 /// What the shim has to know besides the request.
 #[derive(Clone, Debug)]
@@ -95,8 +90,12 @@ pub enum Parsed {
 /// A call, and how it is answered.
 #[derive(Clone)]
 pub struct Call {
-    /// What goes to the cluster.
-    pub call: ClientCall,
+    /// Who asks, and about which forum.
+    pub asker: Asker,
+    /// What they have sent.
+    pub script: Script,
+    /// The id of its write. It is the same in each resend of a commit, and random otherwise.
+    pub request_id: RequestId,
     /// Who serves it.
     pub door: Door,
     /// What its answer needs once the call is gone.
@@ -231,7 +230,7 @@ pub fn cookies(headers: &HeaderMap) -> Cookies<'_> {
 }
 
 /// Turns a request to `endpoint` into a call. `form` is the body of a POST, else empty.
-pub(crate) fn decode(
+pub fn decode(
     parts: &Parts,
     head: &Head<'_>,
     endpoint: Endpoint,
@@ -248,7 +247,8 @@ pub(crate) fn decode(
     };
     let in_url = if form.is_empty() { &params } else { &self::query(parts)? };
     let callback = Callback::from_query(in_url)?;
-    let forum = forum_of(endpoint, &params).map(ForumKey::of_name);
+    let name = forum_of(endpoint, &params).map(Bytes::copy_from_slice);
+    let forum = name.as_deref().map(ForumKey::of_name);
     let door = door_of(parts, head, endpoint, &params, forum)?;
     if door != Door::Read {
         check_fields(endpoint, &params)?;
@@ -257,7 +257,10 @@ pub(crate) fn decode(
     let is_named_by_link = is_link(&parts.headers) && params.non_empty("ses").is_some();
     let may_go_on = !is_named_by_link && !is_of_another_site(&parts.headers, door);
     let is_foreign = door == Door::Write && (is_foreign(parts, head, &params) || is_shown(parts, &params));
-    let request = request_of(parts, head, (endpoint, door), &form, &session, &cookies);
+    let [query, form] = match door {
+        Door::Write => [query_of(parts), &form].map(|sent| told(sent, head.route, &session)),
+        _ => Default::default(),
+    };
     // What was read until here may name the session; from here on nothing does.
     params.forget(|name, value| session.is_told_by(name, value));
 
@@ -272,79 +275,40 @@ pub(crate) fn decode(
     };
     let remote_app = params.get("remoteapp") == Some(b"true");
     let names_pictures = params.non_empty("img_hash").is_some();
-    let named_message = message_id(params.get("shout_id")).filter(|_| shouts && !session.secret().is_empty());
-    let mut call = ClientCall {
-        forum,
-        request_id,
-        from: head.from,
+    let client = Client {
+        session_id: session.key(),
+        session_kind: session.kind(),
+        address: head.from,
+        is_local: head.is_local,
         is_foreign,
-        creates_message: shouts && named_message.is_none(),
-        named_message,
-        opens: forum_of(endpoint, &params).filter(|_| shouts).map(|name| Opening {
-            name: Bytes::copy_from_slice(name),
-            general: Bytes::copy_from_slice(params.get("general").unwrap_or_default()),
-        }),
-        request,
-        params,
+        foreign_origin: sender::foreign_origin(&parts.headers, &head.base_url),
+        stated_site: params.get(SITE).map(<[u8]>::to_vec),
+        proof: params.non_empty("proof").map(php_params::text),
+        base_url: head.base_url.clone(),
+        payment_page: head.pays,
+        headers: passed_on(endpoint, &parts.headers, cookies.passed_on(door == Door::Write)),
     };
-    if session.is_weak() {
-        call.note_weak_session();
-    }
+    let forum = forum.zip(name).map(|(key, name)| target(key, name, &params));
+    let asker = Asker { client, forum };
+    let script = Script { endpoint, params, query, form };
     let named = named_in_answer(endpoint, &session, &cookies);
     let reply = ReplyContext { endpoint, callback, session, named, remote_app, may_go_on, names_pictures };
-    let call = Box::new(Call { call, door, reply });
+    let call = Box::new(Call { asker, script, request_id, door, reply });
     // A removal that removes nothing needs no peer to say so.
     let removes_nothing = endpoint == Endpoint::HideMessage && door != Door::Write;
     Ok(if removes_nothing { Parsed::Nothing(call) } else { Parsed::Call(call) })
 }
 
-/// Turns a request to `endpoint` into a call, as releases up to 0.3.0 did: it carries the facts about a writer as parameters.
-/// `form` is the body of a POST, else empty.
-pub fn parse(
-    parts: &Parts,
-    head: &Head<'_>,
-    endpoint: Endpoint,
-    form: Bytes,
-    env: &dyn Environment,
-) -> Result<Parsed, Refusal> {
-    let mut parsed = decode(parts, head, endpoint, form, env)?;
-    if let Parsed::Call(asked) = &mut parsed
-        && asked.door == Door::Write
-    {
-        let client = client_of(parts, &asked.call, &asked.reply.session);
-        asked.call.note(&client);
+/// Returns the forum with this key and name. It has no name if that has told the session's id, or has only come with a subscription.
+fn target(key: ForumKey, name: Bytes, params: &Params) -> Target {
+    let is_named =
+        ["passcode", "uniqueFeedbackId"].into_iter().any(|field| params.get(field) == Some(&name[..]));
+    Target {
+        key,
+        name: is_named.then_some(name),
+        is_feedback_id: params.non_empty("passcode").is_none(),
+        general: Bytes::copy_from_slice(params.get("general").unwrap_or_default()),
     }
-    Ok(parsed)
-}
-
-/// Returns who has sent a call.
-pub(crate) fn client_of(parts: &Parts, call: &ClientCall, session: &Session) -> Client {
-    let origin = sender::foreign_origin(&parts.headers, &call.request.base_url);
-    Client { is_local: is_local(parts), ..Client::decode(call, session.kind(), origin) }
-}
-
-/// Converts a call that posts or deletes into its write.
-pub(crate) fn write_of(parts: &Parts, call: &ClientCall, session: &Session) -> Result<Write, Refusal> {
-    let client = client_of(parts, call, session);
-    let write = Action::decode(call)
-        .and_then(|action| Write::decode(call, client, action))
-        .ok_or(Refusal::NoForum)?;
-
-    // A malformed request can triple when it is encoded, because each stray `%` is escaped.
-    let sent = call.request.query.len() + call.request.form.len();
-    if 3 * sent > LOGGED_BYTES_MAX {
-        let length = write.encode().0.form.len();
-        if length > LOGGED_BYTES_MAX {
-            return Err(FieldError::TooLong {
-                field: "request",
-                length,
-                unit: "bytes",
-                limit: LOGGED_BYTES_MAX,
-            }
-            .into());
-        }
-    }
-    Ok(write)
 }
 
 fn named_in_answer(endpoint: Endpoint, session: &Session, cookies: &Cookies<'_>) -> String {
@@ -359,39 +323,15 @@ fn query_of(parts: &Parts) -> &[u8] {
     parts.uri.query().unwrap_or_default().as_bytes()
 }
 
-/// The request as hubs and peers get it. What is written goes into the log and to volunteers' machines: so nothing goes along that nobody
-/// there reads, however much of it was sent, nor what tells the session's id. A plugin's script may read anything but that and how its
-/// visitor is reached, which AtomJump's page sends with everything. All else is served by the parameters, which are read already.
-fn request_of(
-    parts: &Parts,
-    head: &Head<'_>,
-    (endpoint, door): (Endpoint, Door),
-    form: &[u8],
-    session: &Session,
-    cookies: &Cookies<'_>,
-) -> v1::ClientRequest {
-    let writes = door == Door::Write;
-    let is_read = |name: &[u8]| match head.route {
+/// Returns those fields of a write's query or form that may be passed on. None of them tells the session's id.
+///
+/// A plugin's script may read anything else, except how its visitor is reached, which AtomJump's page sends with everything.
+fn told(sent: &[u8], route: Route, session: &Session) -> Bytes {
+    let is_read = |name: &[u8]| match route {
         Route::Plugin => !matches!(name, b"email" | b"phone"),
         _ => is_read_of_writes(name),
     };
-    let is_untold = |name: &[u8], value: &[u8]| !is_read(name) || session.is_told_by(name, value);
-    let told = |sent: &[u8]| match writes {
-        true => Bytes::from(php_params::without(sent, is_untold)),
-        false => Bytes::new(),
-    };
-    v1::ClientRequest {
-        endpoint: endpoint.into(),
-        query: told(query_of(parts)),
-        form: told(form),
-        headers: passed_on(endpoint, &parts.headers, cookies.passed_on(writes)),
-        session_id: session.key(),
-        base_url: head.base_url.clone(),
-        // Whoever proposes it knows what all hubs know.
-        text_rules: 0,
-        payment_page: head.pays,
-        moderates: false,
-    }
+    php_params::without(sent, |name, value| !is_read(name) || session.is_told_by(name, value)).into()
 }
 
 /// Whether a page of another site may have made the browser send this: cookies go with whatever it asks for.
@@ -454,8 +394,8 @@ fn visitor<'a>(
     let session = session_of(endpoint, headers, params, &cookies, env)?;
     // Our own page names its session, and asks for no cookie while its visitor only reads.
     let wants_cookie = !is_elsewhere && !params.has("no_cookie");
-    let session = Session { set_cookie: session.set_cookie && wants_cookie, ..session };
-    Ok((cookies, session))
+    let set_cookie = session.set_cookie && wants_cookie;
+    Ok((cookies, session.with_cookie(set_cookie)))
 }
 
 /// A program that names its session is somebody, whatever it calls itself.
@@ -485,10 +425,11 @@ fn session_of(
     // The page would go on with it.
     let params = if is_link && endpoint == Endpoint::ChatPage { &none } else { params };
     let session = Session::choose(endpoint, params, cookies, env);
-    let session = Session { set_cookie: session.set_cookie && !(is_link && session.given), ..session };
+    let set_cookie = session.set_cookie && !(is_link && session.given);
+    let session = session.with_cookie(set_cookie);
     match endpoint {
         Endpoint::FastSearchChat if !session.given => Err(Refusal::NoSession),
-        Endpoint::FastSearchChat => Ok(Session { set_cookie: false, ..session }),
+        Endpoint::FastSearchChat => Ok(session.with_cookie(false)),
         _ => Ok(session),
     }
 }
@@ -528,8 +469,8 @@ fn writes(endpoint: Endpoint, params: &Params, headers: &HeaderMap) -> bool {
 }
 
 /// Whether a page takes back that somebody types in it.
-pub fn stops_typing(call: &ClientCall) -> bool {
-    call.request.endpoint() == Endpoint::HideMessage && call.params.has("just_typing")
+pub fn stops_typing(script: &Script) -> bool {
+    script.endpoint == Endpoint::HideMessage && script.params.has("just_typing")
 }
 
 fn commit_of<'a>(

@@ -7,18 +7,18 @@ use loop_atomjump::{escape::attr, words_of};
 use loop_proto::{
     credentials::SESSION,
     ids::is_session_id,
-    php_params::Params,
     session::{IdempotencyKey, SessionSecret},
     sites::{allows_origin, may_embed},
     v1,
 };
 
 use crate::{
-    answer::{self, Answer, in_time},
+    answer::{self, Answer},
+    ask::in_time,
     environment::Environment,
-    gateway::{AccessRefusal, CallError, ClientCall, Forums, SiteCall, SiteError, SiteVisitor},
-    session::{Cookies, Session},
-    shim::Head,
+    gateway::{CallError, Forums, FromReply, SiteCall, SiteError, SiteQuery, SiteVisitor},
+    session::Session,
+    shim::{Call, Head},
 };
 
 /// Who sends a request about a site.
@@ -52,22 +52,14 @@ pub async fn serve(
     env: &dyn Environment,
     within: Duration,
 ) -> Result<v1::SiteReply, SiteError> {
-    let choose = |params| Session::choose(v1::Endpoint::Unspecified, params, &Cookies::default(), env);
-    let (mut named, none) = (Params::default(), Params::default());
-    named.set("ses", session);
-    let sessions = [choose(&named), choose(&none)];
-    let is_weak = bot_key.is_none() && sessions[0].is_weak();
+    let sessions = [session_of(session, env), Session::named_or_new("", env)];
+    let has_weak_session = bot_key.is_none() && sessions[0].is_weak();
     let session_id = bot_key.unwrap_or_else(|| sessions[0].key());
     let visitor = Some(SiteVisitor { session_id, next_session_id: sessions[1].key(), from, is_local });
     let call = SiteCall { request, visitor, base_url };
-    if is_weak && !forums.allows_weak_session(&call) {
-        return Err(CallError::from(AccessRefusal::WeakSession).into());
-    }
-    let served = match key {
-        Some(key) => forums.site_once(call, key, within),
-        None => forums.site(call, within),
-    };
-    let mut reply = in_time(served, within, CallError::Indeterminate).await?;
+    let served = forums.site(call, SiteQuery::Action { key, has_weak_session }, within);
+    let mut reply =
+        *Box::<v1::SiteReply>::from_reply(in_time(served, within, CallError::Indeterminate).await?);
     // Behind the edge, a session is known only by its key.
     let given = sessions.iter().find(|session| session.key() == reply.session);
     reply.session = given.map(|session| session.secret().expose().to_owned()).unwrap_or_default();
@@ -82,14 +74,16 @@ pub async fn settings(
     env: &dyn Environment,
     within: Duration,
 ) -> Result<v1::Settings, SiteError> {
-    let mut named = Params::default();
-    named.set("ses", session);
-    let session = Session::choose(v1::Endpoint::Unspecified, &named, &Cookies::default(), env);
-    let session_id = bot_key.unwrap_or_else(|| session.key());
+    let session_id = bot_key.unwrap_or_else(|| session_of(session, env).key());
 
     let visitor = Some(SiteVisitor { session_id, next_session_id: String::new(), from, is_local });
     let call = SiteCall { request: v1::SiteRequest { site, ..Default::default() }, visitor, base_url };
-    in_time(forums.settings(call, change, within), within, CallError::Indeterminate).await
+    let served = forums.site(call, SiteQuery::Settings(Box::new(change)), within);
+    Ok(*Box::<v1::Settings>::from_reply(in_time(served, within, CallError::Indeterminate).await?))
+}
+
+fn session_of(id: &[u8], env: &dyn Environment) -> Session {
+    Session::named_or_new(str::from_utf8(id).unwrap_or_default(), env)
 }
 
 /// Answers `POST /site`. Cookies do not count, so no other page can act for its visitor.
@@ -145,17 +139,18 @@ pub fn limit_framing(answer: &mut Answer, origins: &[String]) {
 }
 
 /// The page for a widget on an origin that its site does not allow. Browsers would show a broken frame there, and not say why.
-pub fn refuse_widget(call: &ClientCall, origins: &[String]) -> Option<Answer> {
-    let address = call
-        .params
+pub fn refuse_widget(call: &Call, origins: &[String]) -> Option<Answer> {
+    let client = &call.asker.client;
+    let params = &call.script.params;
+    let address = params
         .text("clientremoteurl")
-        .filter(|address| call.params.has("widget") && address.starts_with("http"))?;
+        .filter(|address| params.has("widget") && address.starts_with("http"))?;
     let origin = origin_of(&address);
     let is_allowed = may_embed(origin, |origin| allows_origin(origins, origin));
-    if is_allowed || origin == origin_of(&call.request.base_url) {
+    if is_allowed || origin == origin_of(&client.base_url) {
         return None;
     }
-    let words = words_of(&call.request, &call.params);
+    let words = words_of(&client.request(call.script.endpoint), params);
     let page = include_str!("../../web/refused.html")
         .replace("{{lang}}", words.code())
         .replace("{{direction}}", words.say("direction"))

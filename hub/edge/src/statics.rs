@@ -28,8 +28,9 @@ use sha2::{Digest, Sha224};
 use tokio::{task::spawn_blocking, time::sleep};
 
 use super::{
-    answer::{self, Answer, in_time},
+    answer::{self, Answer},
     answer_body::AnswerBody,
+    ask::in_time,
     assets::{self, asset},
     config::HttpConfig,
     file_cache::FileCache,

@@ -29,6 +29,7 @@ use tokio::sync::Semaphore;
 
 use super::{
     answer::{self, Answer},
+    ask,
     body::{Bodies, BodyError, Form, waits_for_continue},
     config::HttpConfig,
     session::Session,
@@ -144,11 +145,8 @@ impl Uploads {
         // Others may have come from there meanwhile.
         let from = counted(from).map(|from| (from, PACE));
         self.taken.take(1, from.as_slice()).map_err(|wait| CallError::TooFast(seconds(wait)))?;
-        let stored = match once {
-            Some(once) => self.gateway.upload_once(key, picture, once, self.within),
-            None => self.gateway.upload(key, picture, self.within),
-        };
-        answer::in_time(stored, self.within, CallError::Timeout).await
+        let stored = self.gateway.upload(key, picture, once, self.within);
+        ask::in_time(stored, self.within, CallError::Timeout).await
     }
 }
 

@@ -36,19 +36,13 @@ pub trait ChatAdmin: Send + Sync {
     /// Changes the settings that the request has, with an operator's rights, and returns all settings of its site.
     fn settings(
         &self,
-        _request: v1::UpdateSettingsRequest,
-        _deadline: Instant,
-    ) -> BoxFuture<'_, Result<v1::Settings, SiteError>> {
-        Box::pin(async { Err(CallError::Upgrading.into()) })
-    }
+        request: v1::UpdateSettingsRequest,
+        deadline: Instant,
+    ) -> BoxFuture<'_, Result<v1::Settings, SiteError>>;
     /// Deletes a user's account, with all that has its address. Their messages stay.
-    fn remove_account(&self, _user: u32) -> BoxFuture<'_, Result<(), SiteError>> {
-        Box::pin(async { Err(SiteError::Forbidden("this hub removes no accounts")) })
-    }
+    fn remove_account(&self, user: u32) -> BoxFuture<'_, Result<(), SiteError>>;
     /// Whether this hub has a mail server.
-    fn sends_mail(&self) -> bool {
-        false
-    }
+    fn sends_mail(&self) -> bool;
 
     /// Accepts the invitation for a site's owner with a new account, which gets the password in `asked`.
     fn accept_invitation(
@@ -59,27 +53,19 @@ pub trait ChatAdmin: Send + Sync {
     ) -> BoxFuture<'_, Result<v1::SiteReply, SiteError>>;
 
     /// Hands a test mail to the mail server. An error is a sentence for the operator.
-    fn send_test_mail(&self, _address: String) -> BoxFuture<'_, Result<(), String>> {
-        Box::pin(async { Err("this hub sends no mail".to_owned()) })
-    }
+    fn send_test_mail(&self, address: String) -> BoxFuture<'_, Result<(), String>>;
 
     /// Returns whether the hub's package has brought a peer program for the invitation page.
-    fn has_bundled_peer(&self) -> bool {
-        false
-    }
+    fn has_bundled_peer(&self) -> bool;
 
     /// The public keys that recognise the links in this group's mails.
-    fn link_keys(&self) -> Vec<Vec<u8>> {
-        Vec::new()
-    }
+    fn link_keys(&self) -> Vec<Vec<u8>>;
 
     /// The address at which people open this service, without a slash at its end.
-    fn public_url(&self) -> Option<&str> {
-        None
-    }
+    fn public_url(&self) -> Option<&str>;
 
     /// Shows `look` each academic's device that this hub's directories know, and whether it is online.
-    fn visit_devices(&self, _look: &mut dyn FnMut(DeviceId, &Device, bool)) {}
+    fn visit_devices(&self, look: &mut dyn FnMut(DeviceId, &Device, bool));
 
     /// The clients that are rate-limited now, most often refused first.
     fn held_back(&self) -> Vec<HeldBack>;

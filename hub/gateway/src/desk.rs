@@ -21,13 +21,8 @@ pub trait Desk: Send + Sync + 'static {
     /// Whether a request comes from an operator, by what it shows itself. Counts who guesses.
     fn admits(&self, request: &Parts) -> Result<(), NoOperator>;
 
-    /// Returns the service behind the overview and the checklist. Implementations for earlier releases have none.
-    fn setup(&self) -> Option<&dyn Setup> {
-        None
-    }
-
-    /// The group of hubs with how far each of them is, and what is not well.
-    fn status(&self) -> BoxFuture<'_, v1::StatusReply>;
+    /// Returns the service behind the overview and the checklist.
+    fn setup(&self) -> &dyn Setup;
 
     /// Every peer that ever joined.
     fn peers(&self) -> BoxFuture<'_, Vec<v1::PeerInfo>>;
@@ -45,14 +40,10 @@ pub trait Desk: Send + Sync + 'static {
     fn forum(&self, key: ForumKey) -> Option<v1::ForumInfo>;
 
     /// The titles of these forums, as far as they are found within seconds.
-    fn titles(&self, _forum_ids: Vec<u32>) -> BoxFuture<'_, Vec<v1::ForumTitle>> {
-        Box::pin(std::future::ready(Vec::new()))
-    }
+    fn titles(&self, forum_ids: Vec<u32>) -> BoxFuture<'_, Vec<v1::ForumTitle>>;
 
     /// Serves a request of `sites.proto` that erases something, asks about erasures, or lists the sites.
-    fn erasure(&self, _request: v1::SiteRequest) -> BoxFuture<'_, Result<v1::SiteReply, Status>> {
-        Box::pin(std::future::ready(Err(Status::unimplemented("this hub erases nothing"))))
-    }
+    fn erasure(&self, request: v1::SiteRequest) -> BoxFuture<'_, Result<v1::SiteReply, Status>>;
 
     /// What would be moved next, and what is due and cannot be done.
     fn plan(&self) -> BoxFuture<'_, Result<v1::ShowPlanReply, Status>>;

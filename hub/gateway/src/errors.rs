@@ -1,6 +1,8 @@
-//! Why any call, one in a forum, an edit or an upload is not served.
+//! Why any call, one in a forum, or an upload is not served.
 
 use loop_proto::sites::Denial;
+
+use crate::refusal::AccessRefusal;
 
 /// Why a call was not served.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -44,14 +46,12 @@ pub enum CallError {
     /// The forum's site does not publish it.
     #[error(transparent)]
     Denied(#[from] Denial),
+    /// It is refused for good.
+    #[error(transparent)]
+    Refused(#[from] AccessRefusal),
 }
 
 impl CallError {
-    /// Hubs of an early release would cut this message.
-    pub const TOO_LONG_UNTIL_UPGRADE: Self = Self::NotNow(
-        "a message and its author's name can have 507 characters until all hubs of this server have been upgraded",
-    );
-
     /// The peers that could store something new are paused or draining, or their disks fail. The status tells the operator which it is.
     pub const NO_STORAGE: Self = Self::NotNow("this server cannot store this at the moment; try again later");
 
@@ -69,10 +69,10 @@ impl CallError {
             Self::Upgrading => "UPGRADING",
             Self::Full(_) => "FULL",
             Self::DiskFull => "DISK_FULL",
-            Self::NotNow(_) if *self == Self::TOO_LONG_UNTIL_UPGRADE => "UPGRADING",
             Self::NotNow(_) if *self == Self::NO_STORAGE => "NO_STORAGE",
             Self::NotNow(_) => "NOT_NOW",
             Self::Denied(denial) => denial.reason(),
+            Self::Refused(refusal) => refusal.reason(),
         }
     }
 
@@ -81,7 +81,7 @@ impl CallError {
         match self {
             Self::Overloaded | Self::NoLeader => 1,
             Self::Timeout | Self::Indeterminate => 2,
-            Self::NoPeer | Self::NotNow(_) => 5,
+            Self::NoPeer | Self::NotNow(_) | Self::Refused(_) => 5,
             Self::Pending => 10,
             Self::DiskFull => 30,
             Self::Full(_) | Self::Upgrading => 60,
@@ -109,23 +109,6 @@ pub enum ForumError {
     /// It was not served.
     #[error(transparent)]
     Unserved(#[from] CallError),
-}
-
-/// Why a message is not edited, or its reactions do not change.
-#[derive(Debug, thiserror::Error)]
-pub enum ReviseError {
-    /// The change itself is refused.
-    #[error(transparent)]
-    Refused(#[from] loop_atomjump::RevisionError),
-    /// As for any call in a forum.
-    #[error(transparent)]
-    Forum(ForumError),
-}
-
-impl From<CallError> for ReviseError {
-    fn from(error: CallError) -> Self {
-        Self::Forum(error.into())
-    }
 }
 
 /// Why a picture is not taken.

@@ -2,9 +2,16 @@
 
 use loop_proto::{peer_downloads::PeerDownload, v1::JoinCodeState};
 
+/// The code in the link to an invitation page.
+pub enum InvitationCode {
+    /// This is the hash of a peer's join code.
+    Peer([u8; 32]),
+    /// This code invites to the circle of devices.
+    Device(String),
+}
+
 /// A join code as its holder may see it.
 #[derive(Debug, Default)]
-#[non_exhaustive]
 pub struct Invitation {
     /// Whether it still admits a machine; unspecified if the hubs do not know it.
     pub state: JoinCodeState,

@@ -15,7 +15,10 @@ use loop_proto::{
     v1,
 };
 
-use crate::errors::{CallError, ForumError, ReviseError};
+use crate::{
+    errors::{CallError, ForumError},
+    refusal::AccessRefusal,
+};
 
 /// Begins the `msg_id` of a typed post with an idempotency key. The rest is the post's *fingerprint*, a hash of what it says.
 /// A receipt echoes the `msg_id`, so it tells a retry from another post with the same key.
@@ -23,7 +26,6 @@ pub const FINGERPRINT_MARK: &str = "~#";
 
 /// Why a call about a message is refused.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum MessageError {
     /// What it names does not exist for the caller.
     #[error("{0}")]
@@ -36,16 +38,7 @@ pub enum MessageError {
     Forum(#[from] ForumError),
     /// The message cannot take an edit or a reaction.
     #[error(transparent)]
-    Revision(RevisionError),
-}
-
-impl From<ReviseError> for MessageError {
-    fn from(error: ReviseError) -> Self {
-        match error {
-            ReviseError::Refused(error) => Self::Revision(error),
-            ReviseError::Forum(error) => Self::Forum(error),
-        }
-    }
+    Revision(#[from] RevisionError),
 }
 
 impl From<CallError> for MessageError {
@@ -54,9 +47,18 @@ impl From<CallError> for MessageError {
     }
 }
 
+impl MessageError {
+    /// Returns the error as AtomJump's routes tell it. Their reads name no message, so all final refusals are alike there.
+    pub fn into_call_error(self) -> CallError {
+        match self {
+            Self::Forum(ForumError::Unserved(error)) => error,
+            _ => AccessRefusal::ShutOut.into(),
+        }
+    }
+}
+
 /// What has become of a post that was not refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Sent {
     /// It is in the forum.
     Published(MessageId),
@@ -121,7 +123,6 @@ pub enum Span {
 
 /// A position in a forum's events, valid on all hubs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct EventCursor {
     /// The client has every change through this record of the log.
     pub record: u64,
@@ -196,3 +197,20 @@ pub enum Downloaded {
         parts: BoxStream<'static, Result<Bytes, CallError>>,
     },
 }
+
+/// What a browser that watches a forum is told.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Change {
+    /// Its list is another one.
+    List {
+        /// Through which record of the forum it has been told everything. A number to go on from.
+        through: u64,
+        /// What is new, as JSON in one line.
+        json: Bytes,
+    },
+    /// So many browsers show the forum now, this one included.
+    Company(usize),
+}
+
+/// What somebody who follows a forum is told.
+pub type Followed = BoxStream<'static, Result<v1::WatchEvent, ForumError>>;

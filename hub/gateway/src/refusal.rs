@@ -1,13 +1,12 @@
 //! Final refusals. Most of them keep something private from becoming public.
 
+use std::fmt;
+
 use http::StatusCode;
 use tonic::Code;
 
-use crate::errors::CallError;
-
-/// Why a call is refused for good. Programs match on all variants of [`CallError`], so it travels as the text of [`CallError::NotNow`].
+/// Why a call is refused for good.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum AccessRefusal {
     /// The forum's private site is gone.
     Closed,
@@ -60,11 +59,6 @@ impl AccessRefusal {
         Self::NotOfTeam,
     ];
 
-    /// The refusal that an error carries.
-    pub fn of(error: &CallError) -> Option<Self> {
-        Self::ALL.into_iter().find(|refusal| CallError::from(*refusal) == *error)
-    }
-
     /// Returns a refusal that has this reason.
     pub fn of_reason(reason: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|refusal| refusal.reason() == reason)
@@ -104,50 +98,52 @@ impl AccessRefusal {
     }
 }
 
-impl From<AccessRefusal> for CallError {
-    fn from(refusal: AccessRefusal) -> Self {
-        Self::NotNow(match refusal {
-            AccessRefusal::Closed => "this chat is closed",
-            AccessRefusal::UnknownSite => {
+impl std::error::Error for AccessRefusal {}
+
+impl fmt::Display for AccessRefusal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Closed => "this chat is closed",
+            Self::UnknownSite => {
                 "this chat is closed: the server has no such site, or the forum is not in it"
             }
-            AccessRefusal::MistypedSite => {
+            Self::MistypedSite => {
                 "this chat is closed: a forum of a site is named by the site's exact id, a slash, and any name"
             }
-            AccessRefusal::WeakSession => {
+            Self::WeakSession => {
                 "others could guess this session, and read your conversation: get one from POST /api/v1/sessions"
             }
-            AccessRefusal::PrivateReply => {
+            Self::PrivateReply => {
                 "a reply to this private or deleted message must name its recipient"
             }
-            AccessRefusal::Hidden => {
+            Self::Hidden => {
                 "a filter of this forum has hidden the message, or it was deleted while it waited"
             }
-            AccessRefusal::KeyReused => {
+            Self::KeyReused => {
                 "this idempotency key was used for another request: give each request a key of its own"
             }
-            AccessRefusal::ShutOut => {
+            Self::ShutOut => {
                 "this forum has a password or is only for members: send a session that may read it in `ses`"
             }
-            AccessRefusal::SessionEnded => {
+            Self::SessionEnded => {
                 "this session has ended: get a new one from POST /api/v1/sessions, and log in again if you have an account"
             }
-            AccessRefusal::NoRecipient => {
+            Self::NoRecipient => {
                 "the recipient does not exist, or has left for good, so nobody would read this private message"
             }
-            AccessRefusal::AddressOnly => {
+            Self::AddressOnly => {
                 "many visitors share this address: name the recipient in `whisper_to` as ADDRESS:USER_ID"
             }
-            AccessRefusal::NoStaff => {
+            Self::NoStaff => {
                 "this forum is in no site and has no subscribers, so nobody would read a message to its staff"
             }
-            AccessRefusal::NoVisitor => {
+            Self::NoVisitor => {
                 "no visitor would get this message: at a desk, give the `user_id` of a conversation as `to`"
             }
-            AccessRefusal::VisitorReads => {
+            Self::VisitorReads => {
                 "the visitor reads what is written to the staff in their conversation: name one colleague in `to`"
             }
-            AccessRefusal::NotOfTeam => {
+            Self::NotOfTeam => {
                 "only a desk's team can write to its visitors: log in as one of the team, or use a bot's token"
             }
         })

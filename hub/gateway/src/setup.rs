@@ -5,12 +5,15 @@ use futures::{future::BoxFuture, stream::BoxStream};
 use loop_proto::{cluster_changes::Snapshot, v1};
 use tonic::Status;
 
+/// The result of an operator's request.
 pub type Reply<'a, T> = BoxFuture<'a, Result<T, Status>>;
 
 /// Why a login link does not work.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LinkError {
+    /// Somebody has logged in with it.
     Used,
+    /// It is too old.
     Expired,
     /// The link is incomplete, was made by another hub, or was made before this hub restarted.
     Unknown,
@@ -21,19 +24,24 @@ pub enum LinkError {
 pub struct Login {
     /// A rotation begins a new round, and ends the logins of all earlier ones.
     pub round: u32,
+    /// This tells it from the other logins of its round.
     pub id: u64,
 }
 
 /// How often operators have made backups, were shown the recovery key, and have rotated the secrets.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct SecretUses {
+    /// So many backups were made.
     pub backups: u32,
+    /// So often the recovery key was shown.
     pub recovery_keys: u32,
+    /// So often the secrets were rotated.
     pub rotations: u32,
 }
 
 /// A site that an operator has created.
 pub struct NewSite {
+    /// The site itself.
     pub site: v1::SiteInfo,
     /// The password of the owner's account, if that account was created with the site.
     pub password: Option<String>,
@@ -43,13 +51,17 @@ pub struct NewSite {
 
 /// A backup as one tar file.
 pub struct BackupFile {
+    /// Its length in bytes.
     pub size: u64,
+    /// Its contents.
     pub bytes: BoxStream<'static, Bytes>,
+    /// Whether it has passed its checks.
     pub is_verified: bool,
 }
 
 /// The daily backups of one hub.
 pub struct DailyBackups {
+    /// The folder that holds them.
     pub folder: String,
     /// The hub keeps so many. With 0, it makes none.
     pub keep: usize,
@@ -57,13 +69,19 @@ pub struct DailyBackups {
     pub backups: Vec<DailyBackup>,
 }
 
+/// One daily backup.
 pub struct DailyBackup {
     /// This is the name of its folder.
     pub name: String,
+    /// When it was made, in Unix milliseconds.
     pub at_ms: u64,
+    /// How many messages it has.
     pub messages: u64,
+    /// Its size in bytes.
     pub bytes: u64,
+    /// Whether nothing is missing from it.
     pub is_complete: bool,
+    /// Whether it has passed its checks.
     pub is_verified: bool,
     /// It is another server's.
     pub is_foreign: bool,
@@ -74,16 +92,19 @@ pub trait Backups: Send + Sync {
     /// Makes a backup for a browser.
     fn download(&self) -> Reply<'_, BackupFile>;
 
+    /// Lists the daily backups.
     fn daily(&self) -> Reply<'_, DailyBackups>;
 
     /// Makes a daily backup ahead of its time.
     fn back_up_now(&self) -> Reply<'_, ()>;
 }
 
+/// Serves the overview, the checklist and the logins of the dashboard.
 pub trait Setup: Send + Sync {
     /// Spends the code of a login link.
     fn redeem_login_link(&self, code: &str) -> Result<(), LinkError>;
 
+    /// Begins a login in the present round.
     fn begin_login(&self) -> Login;
 
     /// Returns whether a logout or a rotation has ended this login.
@@ -92,6 +113,7 @@ pub trait Setup: Send + Sync {
     /// Ends a login, whose cookie expires at `until_s`, on all hubs.
     fn end_login(&self, login: Login, until_s: u64) -> BoxFuture<'_, ()>;
 
+    /// Returns how often operators have used the secrets.
     fn uses_of_secrets(&self) -> SecretUses;
 
     /// Returns the status, the overview and the problems of one moment.
@@ -109,6 +131,7 @@ pub trait Setup: Send + Sync {
     /// Returns the copies of the archive, or `None` if the archive is off.
     fn archive_copies(&self) -> Option<Vec<v1::ArchiveCopy>>;
 
+    /// Describes the forum with this id.
     fn forum_by_id(&self, id: u32) -> Result<v1::ForumInfo, Status>;
 
     /// Creates a site, and an account for its owner if they have none.
@@ -120,14 +143,17 @@ pub trait Setup: Send + Sync {
     /// Turns the archive on, if the operator has typed the recovery key correctly.
     fn enable_archive(&self, typed_key: String) -> Reply<'_, ()>;
 
+    /// Makes a join code, whose machines get only the archive if `is_archive_only`.
     fn invite(
         &self,
         request: v1::MakeJoinCodeRequest,
         is_archive_only: bool,
     ) -> Reply<'_, v1::MakeJoinCodeReply>;
 
+    /// Lists the join codes.
     fn invitations(&self) -> BoxFuture<'_, Vec<v1::JoinCodeInfo>>;
 
+    /// Revokes the join code with this number.
     fn revoke_invitation(&self, number: u32) -> Reply<'_, ()>;
 
     /// Returns whose chats the server hosts: `own-sites`, `anybody`, `mixed` or `unchosen`.

@@ -3,18 +3,14 @@
 //! The edge builds one [`Write`], whether the request came as JSON, by gRPC or to a PHP route. Routing, replies and screening
 //! then read and change only this value. The last step before the log is [`Write::encode`], because peers execute PHP forms.
 
-use std::net::IpAddr;
-
-use bytes::Bytes;
 use loop_atomjump::{
     Revision,
     post::{Addressing, Post},
 };
 use loop_net::forwarded::is_below;
-use loop_proto::{
-    ids::{ForumKey, MessageId, RequestId},
-    v1,
-};
+use loop_proto::ids::{MessageId, RequestId};
+
+use crate::client::{Client, Target};
 
 /// One change to a forum. Its lengths have been checked, but not its client's rights.
 pub struct Write {
@@ -61,55 +57,6 @@ pub enum Action {
     StopTyping(MessageId),
     /// Edits a message, or changes a reaction to it.
     Revise(MessageId, Revision),
-}
-
-/// The forum of a write, which may not exist yet.
-pub struct Target {
-    /// The hash of its name.
-    pub key: ForumKey,
-    /// Its secret name. An operator may give only the key, and then cannot create the forum.
-    pub name: Option<Bytes>,
-    /// Whether the name is in the form's `uniqueFeedbackId` instead of `passcode`. AtomJump ignores such a deletion.
-    pub is_feedback_id: bool,
-    /// AtomJump's options for a new forum, such as its decay date.
-    pub general: Bytes,
-}
-
-/// What the edge knows about the sender of a write. Peers learn only what [`Client::request`] contains.
-pub struct Client {
-    /// The key of its session, which does not reveal the session's secret id. It is empty for robots.
-    pub session_id: String,
-    /// How it has come by that session.
-    pub session_kind: SessionKind,
-    /// Its network address.
-    pub address: IpAddr,
-    /// Whether it is on the machine of a hub that is not public, or is the operator.
-    pub is_local: bool,
-    /// Whether another site's page or a link may have made a browser send the write. It then has no moderator's rights.
-    pub is_foreign: bool,
-    /// The origin of the page that has sent the write, or `null`. It is `None` for this server's pages and for programs.
-    pub foreign_origin: Option<String>,
-    /// The id of the site in which it expects the forum to be.
-    pub stated_site: Option<Vec<u8>>,
-    /// Its proof of work. Any text, even a wrong one, shows that it can solve a challenge.
-    pub proof: Option<String>,
-    /// The address by which it has reached this hub, for links.
-    pub base_url: String,
-    /// Whether that address has a payment page to link to.
-    pub payment_page: bool,
-    /// The headers that peers may see. Only the cookie that names a language is among them.
-    pub headers: Vec<v1::Header>,
-}
-
-/// How a client has come by its session.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum SessionKind {
-    /// It has named a session.
-    Named,
-    /// It has named a session whose id others could guess.
-    Weak,
-    /// It has named none. It is a robot, or the edge has made a session for this write.
-    Unnamed,
 }
 
 impl Write {
@@ -169,23 +116,5 @@ impl Write {
     /// Returns the name under which the write creates its forum if that does not exist. Only a post creates one.
     pub fn opens(&self) -> Option<&[u8]> {
         self.post().and(self.forum.name.as_deref())
-    }
-}
-
-impl Target {
-    /// Makes the target with this name.
-    pub fn named(name: &str) -> Self {
-        let key = ForumKey::of_name(name.as_bytes());
-        Self { name: Some(name.to_owned().into()), ..Self::of_key(key) }
-    }
-
-    /// Makes the target with this key, whose name is unknown.
-    pub const fn of_key(key: ForumKey) -> Self {
-        Self { key, name: None, is_feedback_id: false, general: Bytes::new() }
-    }
-
-    /// Leads the write to the forum with this name instead.
-    pub fn redirect(&mut self, name: &str) {
-        *self = Self { general: self.general.clone(), ..Self::named(name) };
     }
 }

@@ -34,10 +34,10 @@ const DRAFTS_PER_PART: usize = 8;
 /// Registers the old peers with their ids and secrets. Those that were removed remain so.
 pub async fn register_peers(admin: &Admin, history: &History) -> Result<()> {
     let deadline = Instant::now() + FORMED_WITHIN;
-    while admin.status().await?.level < level::MIGRATION {
+    while admin.status().await?.level < level::OLDEST_SERVED {
         ensure!(
             Instant::now() < deadline,
-            "the new hubs have not formed a group, or not all of them run this version: see `hubctl status`"
+            "the new hubs have not formed a group, or run an older version: see `hubctl status`"
         );
         sleep(POLL_INTERVAL).await;
     }

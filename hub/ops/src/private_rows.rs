@@ -189,12 +189,12 @@ impl PrivateRows {
 #[cfg(test)]
 mod tests {
     use loop_proto::v1::{command::Body, outcome};
-    use loop_raft_store::machine::{Bounds, apply_command, level};
+    use loop_raft_store::machine::{Bounds, apply_at_any_level, level};
 
     use super::*;
 
     const FORUM: u32 = 178;
-    const BEFORE_FINGERPRINTS: u32 = 8;
+    const BEFORE_FINGERPRINTS: u32 = level::FIRST;
 
     fn store(row: Kind) -> Body {
         let rows = vec![v1::Fact { kind: Some(row) }];
@@ -208,7 +208,7 @@ mod tests {
             for body in bodies {
                 number += 1;
                 let command = v1::Command { request_id: vec![number; 16].into(), at_ms: 1, body: Some(body) };
-                let kind = apply_command(state, command).outcome.kind;
+                let kind = apply_at_any_level(state, command).outcome.kind;
                 assert!(!matches!(kind, Some(outcome::Kind::Rejection(_))), "{kind:?}");
             }
         };

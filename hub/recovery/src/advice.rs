@@ -33,8 +33,9 @@ const ADVICE_BEGINS: [&str; 4] = [
 /// The words with which they name the damaged part. What Raft puts before them helps nobody.
 const PARTS: [&str; 2] = ["the Raft log in ", "the snapshot "];
 
-/// The words with which they say that `--node-id` or `--log-engine` does not fit the folder.
+/// The words with which they say that `--node-id` does not fit the folder.
 pub const OTHER_HUB: &str = "this is the folder of";
+/// They say this where `--log-engine` does not fit the folder.
 pub const OTHER_ENGINE: &str = "configure that engine";
 
 /// The addresses of the group's hubs, as the data folder last noted them. That file stays readable when the log is damaged.

@@ -35,7 +35,7 @@ pub fn apply_with(io: &Io, state: &mut HubState, body: Body) -> Result<()> {
 pub fn rotate(state: &mut HubState) -> Result<()> {
     let mut seed = vec![0; 32];
     Io::system().fill_random(&mut seed);
-    apply(state, Body::RaiseLevel(v1::RaiseLevel { level: machine::level::ROTATION }))?;
+    apply(state, Body::RaiseLevel(v1::RaiseLevel { level: machine::level::RELEASE_1_0 }))?;
     apply(
         state,
         v1::extension::Command::RotateSecrets(v1::RotateSecrets { seed: seed.into(), scope: None })
@@ -59,7 +59,7 @@ pub fn store_extras(state: &mut HubState, noted: &v1::ExtrasOfSite) -> Result<()
     let command = v1::ChangeSiteWithExtras { change: Some(change), extras: noted.extras.clone() };
 
     // The hub that wrote the notes had this level, but the state may be older than they are.
-    apply(state, Body::RaiseLevel(v1::RaiseLevel { level: machine::level::SITE_EXTRAS }))?;
+    apply(state, Body::RaiseLevel(v1::RaiseLevel { level: machine::level::RELEASE_1_0 }))?;
     apply(state, v1::extension::Command::ChangeSiteWithExtras(command).into_body())
 }
 

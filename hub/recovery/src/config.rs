@@ -8,6 +8,7 @@ use loop_hub_consensus::config::ConsensusConfig;
 pub struct RecoveryConfig {
     /// The hub's id, addresses, data folder and log engine.
     pub hub: ConsensusConfig,
+    /// The hub runs a peer inside its process.
     pub has_anchor: bool,
     /// The anchor's limit of disk space, if it has one.
     pub anchor_disk_bytes: Option<u64>,

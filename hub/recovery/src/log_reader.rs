@@ -53,14 +53,7 @@ pub fn main(arguments: &[OsString]) -> ExitCode {
     ExitCode::from(if is_no_damage { FAILED } else { DAMAGED })
 }
 
-/// The entries that the engine can read of the log in `dir`, and the damage for which a hub would refuse it. `copy` is a new folder.
-pub fn read(program: &Path, engine: Engine, dir: &Path, copy: &Path) -> Result<(Vec<Entry>, Option<String>)> {
-    let (entries, damage) = read_to_file(program, engine, dir, copy)?;
-    let all = entries.read_from(0).collect::<io::Result<_>>()?;
-    Ok((all, damage))
-}
-
-/// Does the same as [`read`], but leaves the entries on disk.
+/// Returns the entries that the engine can read of the log in `dir`, and the damage for which a hub would refuse it. `copy` is a new folder.
 pub(crate) fn read_to_file(
     program: &Path,
     engine: Engine,

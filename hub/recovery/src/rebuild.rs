@@ -114,6 +114,7 @@ pub struct Merge<'a> {
 }
 
 impl<'a> Merge<'a> {
+    /// Begins a merge for this anchor. Without `out`, it writes nothing.
     pub fn new(state: &'a HubState, anchor: PeerId, out: Option<&'a Rebuild>) -> Self {
         let mut forums = BTreeMap::new();
         let is_there = |forum: &&Forum| forum.replica(anchor).is_some_and(|copy| copy.joining().is_none());
@@ -478,13 +479,12 @@ pub fn placeholder(forum: &Forum) -> v1::ForumStored {
 #[cfg(test)]
 mod tests {
     use loop_proto::v1::command::Body;
-    use loop_raft_store::machine::{Bounds, level};
+    use loop_raft_store::machine::{Bounds, apply_at_any_level, level};
 
     use super::*;
-    use crate::commands::apply;
 
     const FORUM: u32 = 178;
-    const BEFORE_FINGERPRINTS: u32 = 8;
+    const BEFORE_FINGERPRINTS: u32 = level::FIRST;
 
     fn store(row: Row) -> Body {
         let rows = vec![v1::Fact { kind: Some(row) }];
@@ -503,8 +503,10 @@ mod tests {
             }),
         ];
         let mut state = HubState::new(Bounds::STANDARD);
-        for body in first.into_iter().chain(history) {
-            apply(&mut state, body).unwrap();
+        for (number, body) in (1..).zip(first.into_iter().chain(history)) {
+            let command = v1::Command { request_id: vec![number; 16].into(), at_ms: 0, body: Some(body) };
+            let kind = apply_at_any_level(&mut state, command).outcome.kind;
+            assert!(!matches!(kind, Some(v1::outcome::Kind::Rejection(_))), "{kind:?}");
         }
         state.skip_records(0);
         state

@@ -53,11 +53,14 @@ const GUESTS_AT_ONCE: usize = 1024;
 /// A point in a group's history. Changes of sites make no records, so the time decides between two points with the same one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Moment {
+    /// This is the newest record.
     pub record: u64,
+    /// This is the log's time, on the scale that never falls.
     pub at_ms: u64,
 }
 
 impl Moment {
+    /// Returns the point that a state has reached.
     pub fn of(state: &HubState) -> Self {
         Self { record: state.newest(), at_ms: state.monotonic_time().0 }
     }
@@ -66,13 +69,17 @@ impl Moment {
 /// What one state says about access to forums.
 #[derive(Clone, Default)]
 pub struct SiteNotes {
+    /// This is the id of the group.
     pub group: u64,
+    /// The state had reached this point.
     pub moment: Moment,
     /// No entry names this user or a later one.
     pub next_user: u64,
     /// All forums, also those outside sites. The notes say nothing about any other.
     pub forums: BTreeSet<ForumKey>,
+    /// These are the entries of sites that the notes keep.
     pub entries: BTreeMap<Key, Arc<Entry>>,
+    /// These are the extras of the sites.
     pub extras: Vec<v1::ExtrasOfSite>,
     /// The owners of forums that have left a private site, by hexadecimal key. Nobody else can enter those.
     pub heirs: BTreeMap<String, u32>,
@@ -130,6 +137,7 @@ pub fn written(entry: &Entry) -> v1::SiteEntry {
 }
 
 impl SiteNotes {
+    /// Takes the notes of a state.
     pub fn of(state: &HubState, group: u64) -> Self {
         let noted = state.sites().after(None).filter(|entry| is_noted(&entry.key));
         let entries: BTreeMap<_, _> = noted.map(|entry| (entry.key, entry.clone())).collect();
@@ -328,7 +336,7 @@ pub async fn keep(log: &AgreedLog, dir: &Path, writing: &Arc<Mutex<()>>, stop: &
                     noted = None;
                     if logged.is_due(&error.to_string()) {
                         // Operators' log filters know the line by this target.
-                        tracing::warn!(target: "loop_hub::site_notes", %error, "cannot write the file `sites` or `message.key` in the anchor's folder, which a recovery needs");
+                        tracing::warn!(%error, "cannot write the file `sites` or `message.key` in the anchor's folder, which a recovery needs");
                     }
                 }
             }
@@ -351,7 +359,7 @@ mod tests {
     #[test]
     fn an_unusable_file_is_reported_and_the_other_is_written() {
         let mut state = HubState::new(Bounds::default());
-        let raise = v1::RaiseLevel { level: level::ENCRYPTION };
+        let raise = v1::RaiseLevel { level: level::RELEASE_0_4 };
         apply(&mut state, v1::command::Body::RaiseLevel(raise)).unwrap();
 
         for (unusable, other) in [(message_keys::FILE, FILE), (FILE, message_keys::FILE)] {

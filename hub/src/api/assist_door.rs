@@ -14,10 +14,7 @@ use loop_hub_chat::{
     settings::ChatSettings,
 };
 use loop_hub_consensus::log::AgreedLog;
-use loop_hub_edge::{
-    Introduces, Mount, Newcomer,
-    gateway::{CallError, ClientCall},
-};
+use loop_hub_edge::{Introduces, Mount, Newcomer, gateway::CallError};
 use loop_net::{callers::counted, live::Live};
 use loop_proto::overload::Resource;
 use loop_raft_store::machine::HubState;
@@ -44,20 +41,16 @@ pub struct AssistDoor {
 }
 
 impl Introduces for AssistDoor {
-    fn admits(&self, Newcomer { session_id, forum, from }: &Newcomer) -> Result<(), CallError> {
-        self.limits.meet(session_id, *from, *forum)
+    fn admits(&self, Newcomer { session_id, forum, address }: &Newcomer) -> Result<(), CallError> {
+        self.limits.meet(session_id, counted(*address), forum.key)
     }
 
-    fn answer(
-        &self,
-        mut request: Request<Incoming>,
-        newcomer: Newcomer,
-    ) -> BoxFuture<'_, Response<Full<Bytes>>> {
-        let Newcomer { session_id, forum, from } = newcomer;
-        let call = request.extensions_mut().remove::<ClientCall>().expect("the edge adds the parsed call");
-        let is_banned = Arc::new(Readers::ban_check(self.log.clone(), call));
+    fn answer(&self, request: Request<Incoming>, newcomer: Newcomer) -> BoxFuture<'_, Response<Full<Bytes>>> {
+        let Newcomer { session_id, forum, address } = newcomer;
+        let reader = Reader { session_id: session_id.clone(), forum: forum.key };
+        let is_banned = Arc::new(Readers::ban_check(self.log.clone(), session_id, address, forum));
         Box::pin(async move {
-            let answer = self.door.answer(request, Reader { session_id, forum }, from, is_banned).await;
+            let answer = self.door.answer(request, reader, counted(address), is_banned).await;
             let (_, (places, places_max)) = self.hall.held();
             if answer.status() == StatusCode::SERVICE_UNAVAILABLE && places >= places_max {
                 self.log.refusals().count(Resource::Connections);
@@ -75,8 +68,8 @@ impl Introduces for AssistDoor {
     }
 
     fn savings(&self, Newcomer { session_id, forum, .. }: &Newcomer) -> Option<Value> {
-        let role = self.log.read(|state| state.visitor(session_id, state.forum_by_key(*forum)).role);
-        (role == Role::Owner).then(|| match self.hall.moved_in(forum) {
+        let role = self.log.read(|state| state.visitor(session_id, state.forum_by_key(forum.key)).role);
+        (role == Role::Owner).then(|| match self.hall.moved_in(&forum.key) {
             Some((moved, age)) => {
                 json!({ "hub": moved.hub, "readers": moved.readers, "seconds": age.as_secs() })
             }

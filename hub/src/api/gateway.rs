@@ -3,12 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use futures::{
-    StreamExt,
-    future::{BoxFuture, ready},
-    stream::BoxStream,
-};
-use loop_atomjump::Answer;
+use futures::future::BoxFuture;
 use loop_hub_chat::{
     accounts::Accounts,
     calls::{Calls, Plugins, limits::Limits},
@@ -17,8 +12,7 @@ use loop_hub_chat::{
 };
 use loop_hub_consensus::log::AgreedLog;
 use loop_hub_edge::gateway::{
-    CallError, Change, ClientCall, Downloaded, FollowedLink, Gateway, Identified, Invitation, LinkOutcome,
-    Published, UploadError, write::Write,
+    CallError, Files, Gateway, Hosting, Invitation, InvitationCode, Published, UploadError,
 };
 use loop_hub_fleet::{
     content::{Content, file_at},
@@ -36,7 +30,7 @@ use loop_proto::{
     peer_downloads::{FOLDER, PeerDownload},
     session::IdempotencyKey,
     uploads::UploadName,
-    v1::{self, Endpoint},
+    v1,
 };
 use loop_raft_store::machine::HubState;
 use tokio::time::{Instant, timeout};
@@ -72,27 +66,27 @@ pub struct HubGateway {
 }
 
 impl HubGateway {
-    /// Leads a visitor of a support desk to their own forum. Returns the call's deadline.
-    pub(super) async fn route(&self, call: &mut ClientCall, within: Duration) -> Result<Instant, CallError> {
-        let deadline = Instant::now() + within;
-        self.calls.route(call, deadline).await?;
-        Ok(deadline)
-    }
-
-    /// Returns what ends a stream at its first item after a rotation, because it may have been opened with a pass that has ended.
-    ///
-    /// Call this before the request is routed. Clients open the stream again, and miss nothing.
-    pub(super) fn until_rotation<T: Send + 'static>(
-        &self,
-    ) -> impl FnOnce(BoxStream<'static, T>) -> BoxStream<'static, T> + use<T> {
-        let log = self.log.clone();
-        let rotations = move || log.read(|state| state.secrets().rotations);
-        let before = rotations();
-        move |stream| stream.take_while(move |_| ready(rotations() == before)).boxed()
+    /// Describes the join code with this hash.
+    fn peer_invitation(&self, hash: &[u8; 32]) -> Invitation {
+        let now = self.log.now();
+        let mut invitation = Invitation {
+            volunteers_read: self.exposure().notice(),
+            hubs: hubs_in_join_code(&self.mesh),
+            ..Invitation::default()
+        };
+        self.log.read(|state| {
+            if let Some((number, code)) = state.join_codes().of_hash(hash) {
+                invitation.state = code.state(now);
+                invitation.owner.clone_from(&code.owner);
+                invitation.expires_at_ms = code.expires_at.0;
+                invitation.is_archive_only = state.archive().only_codes.contains(&number);
+            }
+        });
+        invitation
     }
 
     /// Serves what somebody wants to see, and has the database show that.
-    async fn shown<T>(
+    pub(super) async fn shown<T>(
         &self,
         wants: Wants,
         forum: Option<ForumKey>,
@@ -107,119 +101,7 @@ impl HubGateway {
     }
 }
 
-impl Gateway for HubGateway {
-    fn submit_and_show(
-        &self,
-        write: Write,
-        call: ClientCall,
-        within: Duration,
-    ) -> BoxFuture<'_, Result<Answer, CallError>> {
-        Box::pin(async move {
-            self.limits.charge(&write)?;
-            self.calls.submit_and_show(write, call, Instant::now() + within).await
-        })
-    }
-
-    // The released trait requires this method, but the edge calls `submit_and_show`.
-    fn write(&self, mut call: ClientCall, within: Duration) -> BoxFuture<'_, Result<Answer, CallError>> {
-        Box::pin(async move {
-            self.limits.write(&call)?;
-            let deadline = self.route(&mut call, within).await?;
-            self.calls.write(call, deadline).await
-        })
-    }
-
-    fn read(&self, mut call: ClientCall, within: Duration) -> BoxFuture<'_, Result<Answer, CallError>> {
-        Box::pin(async move {
-            self.limits.read(&call)?;
-            let deadline = self.route(&mut call, within).await?;
-            let forum = call.forum;
-            self.shown(Wants::Messages, forum, self.calls.read(call, deadline)).await
-        })
-    }
-
-    fn account(&self, mut call: ClientCall, next: String, within: Duration) -> BoxFuture<'_, Identified> {
-        Box::pin(async move {
-            let endpoint = call.request.endpoint();
-            let has_forgotten = matches!(endpoint, Endpoint::ClearPass | Endpoint::ClearPassPhone);
-            if has_forgotten && !self.accounts.sends_mail() {
-                // There is nothing to do but to say so.
-                return Identified::as_before(self.read(call, within).await);
-            }
-            let admitted = match endpoint {
-                Endpoint::Session => self.limits.read(&call),
-                _ => self.limits.write(&call),
-            };
-            let own = call.request.session_id.clone();
-            let routed = async { admitted.map(|()| self.route(&mut call, within))?.await };
-            match routed.await {
-                Err(error) => Identified::as_before(Err(error)),
-                Ok(deadline) if has_forgotten => {
-                    Identified::as_before(self.accounts.forgotten(&call, deadline).await)
-                }
-                Ok(deadline) => self.accounts.answer(call, own, next, deadline).await,
-            }
-        })
-    }
-
-    fn follow(&self, link: FollowedLink, within: Duration) -> BoxFuture<'_, Result<LinkOutcome, CallError>> {
-        self.accounts.follow(link, Instant::now() + within)
-    }
-
-    fn link_back(&self, token: &str) -> Option<String> {
-        self.accounts.link_back(token)
-    }
-
-    fn watch(
-        &self,
-        mut call: ClientCall,
-        through: Option<u64>,
-        within: Duration,
-    ) -> BoxFuture<'_, Result<BoxStream<'static, Change>, CallError>> {
-        Box::pin(async move {
-            self.limits.read(&call)?;
-            let until_rotation = self.until_rotation();
-            let deadline = self.route(&mut call, within).await?;
-            self.calls.clone().watch(call, through, deadline).await.map(until_rotation)
-        })
-    }
-
-    fn download(
-        &self,
-        mut call: ClientCall,
-        within: Duration,
-    ) -> BoxFuture<'_, Result<Downloaded, CallError>> {
-        Box::pin(async move {
-            self.limits.read_of_peers(&call)?;
-            let deadline = self.route(&mut call, within).await?;
-            let forum = call.forum;
-            let download = self.calls.clone().download(call, self.limits.clone(), within, deadline);
-            self.shown(Wants::Messages, forum, download).await
-        })
-    }
-
-    fn search(&self, mut call: ClientCall, within: Duration) -> BoxFuture<'_, Result<Answer, CallError>> {
-        Box::pin(async move {
-            self.limits.read_of_peers(&call)?;
-            let deadline = self.route(&mut call, within).await?;
-            let forum = call.forum;
-            self.shown(Wants::Messages, forum, self.calls.search(call, deadline)).await
-        })
-    }
-
-    fn plugin<'a>(
-        &'a self,
-        script: &'a str,
-        mut call: ClientCall,
-        within: Duration,
-    ) -> BoxFuture<'a, Result<Bytes, CallError>> {
-        Box::pin(async move {
-            self.limits.read_of_peers(&call)?;
-            let deadline = self.route(&mut call, within).await?;
-            self.plugins.ask(script, call, deadline).await
-        })
-    }
-
+impl Files for HubGateway {
     fn is_restricted(&self, name: UploadName) -> bool {
         self.log.read(|state| state.is_restricted_name(name))
     }
@@ -275,19 +157,24 @@ impl Gateway for HubGateway {
         &'a self,
         session: &'a str,
         sent: Bytes,
+        key: Option<IdempotencyKey>,
         within: Duration,
     ) -> BoxFuture<'a, Result<String, UploadError>> {
-        Box::pin(self.uploads.store(session, sent, Instant::now() + within))
+        let deadline = Instant::now() + within;
+        match key {
+            Some(key) => Box::pin(self.uploads.store_once(session, sent, key, deadline)),
+            None => Box::pin(self.uploads.store(session, sent, deadline)),
+        }
     }
 
-    fn upload_once<'a>(
-        &'a self,
-        session: &'a str,
-        sent: Bytes,
-        key: IdempotencyKey,
-        within: Duration,
-    ) -> BoxFuture<'a, Result<String, UploadError>> {
-        Box::pin(self.uploads.store_once(session, sent, key, Instant::now() + within))
+    fn has_image(&self, path: &str) -> bool {
+        self.log.read(|state| file_at(state, path).is_some())
+    }
+}
+
+impl Gateway for HubGateway {
+    fn link_back(&self, token: &str) -> Option<String> {
+        self.accounts.link_back(token)
     }
 
     fn health(&self) -> v1::HealthReport {
@@ -311,54 +198,33 @@ impl Gateway for HubGateway {
         self.log.read(|state| state.archive_epoch() > 0)
     }
 
-    fn has_image(&self, path: &str) -> bool {
-        self.log.read(|state| file_at(state, path).is_some())
-    }
-
-    fn has_sites(&self) -> bool {
-        self.log.read(|state| state.sites().policy().is_some_and(|policy| policy.enabled))
-    }
-
-    fn is_sites_only(&self, is_local: bool) -> bool {
-        self.log.read(|state| self.calls.policy_for(state, is_local).sites_only)
+    fn hosting(&self, is_local: bool) -> Hosting {
+        self.log.read(|state| Hosting {
+            has_sites: state.sites().policy().is_some_and(|policy| policy.enabled),
+            is_sites_only: self.calls.policy_for(state, is_local).sites_only,
+        })
     }
 
     fn exposure(&self) -> Exposure {
         self.log.read(HubState::exposure)
     }
 
-    fn invitation(&self, code: [u8; 32], within: Duration) -> BoxFuture<'_, Result<Invitation, CallError>> {
-        Box::pin(async move {
-            // The code may have been made, used or revoked through another hub a moment ago.
-            self.log.fresh(Instant::now() + within).await?;
-            let now = self.log.now();
-            let mut invitation = Invitation::default();
-            invitation.volunteers_read = self.exposure().notice();
-            invitation.hubs = hubs_in_join_code(&self.mesh);
-            self.log.read(|state| {
-                if let Some((number, code)) = state.join_codes().of_hash(&code) {
-                    invitation.state = code.state(now);
-                    invitation.owner.clone_from(&code.owner);
-                    invitation.expires_at_ms = code.expires_at.0;
-                    invitation.is_archive_only = state.archive().only_codes.contains(&number);
-                }
-                invitation.downloads = downloads(state, &self.bundled, PeerDownload::has_peer);
-            });
-            Ok(invitation)
-        })
-    }
-
-    fn device_invitation(
+    fn invitation(
         &self,
-        code: String,
+        code: InvitationCode,
         within: Duration,
     ) -> BoxFuture<'_, Result<Invitation, CallError>> {
         Box::pin(async move {
+            // The code may have been made, used or revoked through another hub a moment ago.
             self.log.fresh(Instant::now() + within).await?;
-            let mut invitation = DeviceRegistry::new(self.log.clone()).invitation(&code);
-            invitation.downloads =
-                self.log.read(|state| downloads(state, &self.bundled, PeerDownload::has_device));
-            Ok(invitation)
+            let (invitation, is_offered): (_, fn(&PeerDownload) -> bool) = match code {
+                InvitationCode::Peer(hash) => (self.peer_invitation(&hash), PeerDownload::has_peer),
+                InvitationCode::Device(code) => {
+                    (DeviceRegistry::new(self.log.clone()).invitation(&code), PeerDownload::has_device)
+                }
+            };
+            let downloads = self.log.read(|state| downloads(state, &self.bundled, is_offered));
+            Ok(Invitation { downloads, ..invitation })
         })
     }
 

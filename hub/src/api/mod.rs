@@ -7,7 +7,9 @@ mod doors;
 mod forums;
 mod gateway;
 mod metrics;
+mod reads;
 mod site_origins;
+mod sites;
 
 pub use assist_door::{AssistDoor, AssistGate, FugitiveDoor};
 pub use bundled::BundledPackage;

@@ -31,7 +31,6 @@ use loop_proto::{
     ids::{HubId, PeerId},
     v1,
 };
-use loop_raft_store::machine::{HubState, level};
 use parking_lot::Mutex;
 use tokio::{runtime::Builder, sync::mpsc, task::spawn_blocking, time::sleep};
 use tokio_util::sync::CancellationToken;
@@ -47,8 +46,6 @@ const DISK_THREADS: usize = 8;
 const PIPE_BYTES: usize = 256 << 10;
 /// The address that both ends of a pipe have.
 const LOOPBACK: SocketAddr = SocketAddr::new(std::net::IpAddr::V4(std::net::Ipv4Addr::LOCALHOST), 9080);
-/// How often a new anchor checks whether its group can register it.
-const REGISTER_EVERY: Duration = Duration::from_millis(20);
 /// How long a failed anchor waits before it starts again.
 const RESTART_AFTER: Duration = Duration::from_secs(5);
 
@@ -255,17 +252,7 @@ impl Anchor {
         let secret = found.map_or_else(|| PeerSecret::random(io), |found| found.secret);
         let identity = Identity { secret, peer_id: None, joined_at_ms: 0 };
         identity.store(dir)?;
-        for waited in 0.. {
-            if self.log.read(HubState::level) >= level::ANCHORS {
-                break;
-            }
-            if REGISTER_EVERY * waited == RESTART_AFTER {
-                tracing::warn!(
-                    "the anchor starts once this hub is in its group, and all hubs of the group run this version"
-                );
-            }
-            sleep(REGISTER_EVERY).await;
-        }
+        self.log.wait_for_served_level().await;
         if let Some(has_rows) = has_rows {
             anchor_repair::catch_up(&self.log).await;
             anchor_repair::adopt_secret(&self.log, self.hub, &identity.secret, has_rows).await?;

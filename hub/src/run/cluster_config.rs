@@ -271,7 +271,7 @@ impl ClusterConfig {
     }
 
     fn can_store(&self) -> bool {
-        self.log.read(HubState::level) >= level::SAFE_DEFAULTS
+        self.log.read(HubState::level) >= level::RELEASE_2_0
     }
 
     fn stored(&self) -> v1::Configuration {
@@ -311,7 +311,7 @@ impl Work for &ClusterConfig {
 
     fn pause(&self) -> Option<Duration> {
         // An upgrade can take days, while a new cluster reaches its feature level in a moment.
-        let is_upgrading = (level::FIRST + 1..level::SAFE_DEFAULTS).contains(&self.log.read(HubState::level));
+        let is_upgrading = (level::FIRST + 1..level::RELEASE_2_0).contains(&self.log.read(HubState::level));
         self.has_work().then_some(if is_upgrading { LOOK_EVERY * 5 } else { LOOK_EVERY })
     }
 }

@@ -77,7 +77,7 @@ pub(super) fn mounts(
         Arc::new(AssistDoor { door, hall, limits, log, origins: Default::default() }) as Arc<dyn Introduces>
     });
     let devices = Some(Arc::new(DevicesDoor(devices.clone(), gateway.limits.clone())) as Arc<dyn Mount>);
-    Mounts { realtime, assist, fugitive, devices, metrics: None, forums: Some(gateway) }
+    Mounts { realtime, assist, fugitive, devices, metrics: None }
 }
 
 /// The directories of academics' devices. They follow the log until `shutdown`.

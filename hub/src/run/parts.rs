@@ -17,6 +17,7 @@ use loop_hub_consensus::{
     membership::{self, Changes, Folder, Membership},
     raft::{self, Elections, HubRaftNode, RaftTiming, Storage},
 };
+use loop_hub_edge::Gate;
 use loop_hub_fleet::{
     content::Content,
     hub_service::HubGrpc,
@@ -66,6 +67,8 @@ pub(super) struct Parts {
     pub(super) folder: Arc<Folder>,
     pub(super) door: LeaderIntake,
     pub(super) log: AgreedLog,
+    /// Requests, peers and duties wait until this is open.
+    pub(super) gate: Gate,
     pub(super) mesh: Mesh,
     pub(super) changes: Changes,
     pub(super) browsers: Browsers,
@@ -101,7 +104,7 @@ pub(super) async fn open(
     let unusable = |error| HubError::data(&config.data_dir, error);
     let (log_dir, folder, storage) = open_data(&consensus, config.memory, &env).map_err(unusable)?;
     let (state, scrubber) = (storage.state(), storage.scrubber());
-    let mesh = Mesh::new(known_hubs(&config, &io, &folder, &storage), mounts::realtime(&config, &io));
+    let mesh = Mesh::new(known_hubs(&config, &env, &folder, &storage), mounts::realtime(&config, &io));
     let browsers = Browsers::default();
     let cache = WindowCache::new(state.clone(), config.window_bytes_max);
     let freshness = freshness(&config, &mesh);
@@ -163,6 +166,7 @@ pub(super) async fn open(
         folder,
         door,
         log,
+        gate: Gate::closed(),
         mesh,
         changes: Changes::default(),
         browsers,
@@ -224,16 +228,19 @@ fn open_data(
     env.io.fill_random(&mut new_id);
     // Not 0, which is none.
     let folder = Folder::open(log_dir.clone(), config.hub_id.get(), u64::from_be_bytes(new_id) | 1)?;
-    let storage = Storage::open_within(config, env, log_dir.clone(), memory.log_cache())?;
+    let storage = Storage::open(config, env, log_dir.clone(), memory.log_cache())?;
     Ok((log_dir, Arc::new(folder), storage))
 }
 
 /// The hubs that flags and file name.
-fn known_hubs(config: &HubConfig, io: &Io, folder: &Folder, storage: &Storage) -> Arc<Group> {
+fn known_hubs(config: &HubConfig, env: &Environment, folder: &Folder, storage: &Storage) -> Arc<Group> {
+    let io = &env.io;
     let identity = folder.identity();
     let own = v1::HubNode { folder_id: identity.folder, group_id: identity.group, ..config.own_node() };
     let log = storage.own_log(identity.folder, io.now_ms());
-    let group = Group::new(own, Some(log), io.clone(), AttachSecret::new(config.group_secret.as_ref()));
+    // A hub with a certificate proves by that who it is, so the secret stays on its machine.
+    let shown_secret = config.group_secret.as_ref().filter(|_| env.tls().is_none());
+    let group = Group::new(own, Some(log), io.clone(), AttachSecret::new(shown_secret));
     for (id, addrs) in &config.cluster {
         group.learn(addrs.node(*id));
     }
@@ -246,7 +253,6 @@ impl Parts {
             config: self.consensus.clone(),
             io: self.env.io.clone(),
             group: self.mesh.group.clone(),
-            has_certificates: self.env.tls().is_some(),
             folder: self.folder.clone(),
             raft: self.raft.clone(),
             log: self.log.clone(),

@@ -88,7 +88,7 @@ async fn bind(io: &Io, flag: &'static str, addr: SocketAddr) -> Result<Box<dyn A
     io.bind(addr).await.map_err(|error| HubError::Listen { flag, addr, error })
 }
 
-/// Command lines for release e4db57e name no port for operators, so several hubs on one machine ask for the same one.
+/// Several hubs on one machine ask for the same port, unless their options name one.
 async fn bind_operators(io: &Io, config: &HubConfig) -> Result<Box<dyn Acceptor>, HubError> {
     match bind(io, "--ops-listen", config.ops_listen).await {
         Err(HubError::Listen { flag, addr, error })

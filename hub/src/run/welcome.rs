@@ -8,7 +8,7 @@ use std::{
 
 use loop_net::private_file;
 use loop_proto::hub_folder::{ADMIN_TOKEN_FILE, NO_GROUP_FILE, OPS_ADDRESS_FILE};
-use loop_raft_store::machine::{Hosting, HubState, level};
+use loop_raft_store::machine::{Hosting, HubState};
 use loop_realtime::{OpenTo, Realtime};
 use tokio::time::sleep;
 
@@ -62,12 +62,9 @@ pub fn welcome(hub: &Parts, ports: &Ports) -> io::Result<Option<impl Future<Outp
     Ok(Some(async move {
         loop {
             let report = admin.health.report();
-            // Whoever sees "Ready." may rely on the choice. Hubs of an earlier release keep it from being made.
-            let awaits_choice = is_choosing
-                && admin.log.read(|state| {
-                    state.chosen_hosting() == Hosting::Unchosen && state.level() >= level::MOVES
-                });
-            if report.ready && !awaits_choice && !admin.log.awaits_first_level() {
+            // Whoever sees "Ready." may rely on the choice.
+            let awaits_choice = is_choosing && admin.log.read(HubState::chosen_hosting) == Hosting::Unchosen;
+            if report.ready && !awaits_choice {
                 break;
             }
             if let Some(line) = waiting.take_if(|_| report.quorum && report.awaits_restore) {

@@ -35,11 +35,11 @@ async fn an_upgraded_cluster_takes_the_mail_settings_that_work_and_says_so() {
     };
     let mut hubs = Vec::new();
     for id in 1..=3 {
-        hubs.push(start(id, level::MOVES).await);
+        hubs.push(start(id, level::RELEASE_1_0).await);
     }
     eventually(|| async {
         let status = admin_at(addrs[&1].ops).status().await.map_err(|error| error.to_string())?;
-        (status.level == level::MOVES).then_some(()).ok_or(format!("the level is {}", status.level))
+        (status.level == level::RELEASE_1_0).then_some(()).ok_or(format!("the level is {}", status.level))
     })
     .await;
 

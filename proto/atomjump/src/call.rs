@@ -73,6 +73,11 @@ impl Call {
         self.open_message = given.open_message;
     }
 
+    /// Returns the script that is called.
+    pub const fn endpoint(&self) -> Endpoint {
+        self.endpoint
+    }
+
     /// Whether a page of older messages begins with the one that it names, as for a quote.
     pub fn is_inclusive(&self) -> bool {
         self.request.params.non_empty("inclusive").is_some()

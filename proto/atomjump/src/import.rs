@@ -209,7 +209,6 @@ impl From<&v1::Restoration> for Raised {
 
 /// Several ranges of ids, as when each of a group's backups has brought the ids since the one before.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct Renumbering<'a>(&'a [Raised]);
 
 impl<'a> Renumbering<'a> {

@@ -55,7 +55,8 @@ pub use endpoints::{
     Answer, download, find,
     follow::{Followed, follow},
     options,
-    said::{Page, author_and_text, older, viewer},
+    said::{Page, author_and_text, older},
+    search::viewer,
     shout::{
         CHECKSUM, DEGREES_CHARS_MAX, MESSAGE_CHARS_KEPT, NAME_CHARS_MAX, chosen_name, clean_name,
         is_to_group, made_up_name, names_recipient, repeated_since, says_nothing,
@@ -67,7 +68,7 @@ pub use execute::{execute, execute_refused};
 pub use executed::{Executed, message_of};
 pub use guests::Guests;
 pub use language::{Language, Words};
-pub use limits::{FieldError, PASSWORD_BYTES_MAX, check_fields};
+pub use limits::{FieldError, PASSWORD_BYTES_MAX, check_address, check_fields};
 pub use list::{KeptList, ListForm};
 pub use markup::is_harmless;
 pub use message::{
@@ -81,7 +82,7 @@ pub use name_holders::{NAME_HOLDERS_MAX, NameHolders};
 pub use names::look as look_of_name;
 pub use pictures::{end_with_pictures, name_pictures};
 pub use render::{messages_shown, render, render_plain};
-pub use request::{fake_ip, is_read_of_writes, is_robot, language_of, message_id, records, words_of};
+pub use request::{fake_ip, is_read_of_writes, is_robot, message_id, records, words_of};
 pub use restored::restored;
 pub use revision::is_edited;
 pub use revision::with_plugin_text;

@@ -65,10 +65,14 @@ pub fn check_fields(endpoint: Endpoint, params: &Params) -> Result<(), FieldErro
             for name in ["newpd", "setforumpassword"] {
                 within("password", text(name).len(), "bytes", PASSWORD_BYTES_MAX)?;
             }
-            let typed = text("email-opt");
-            let is_unicode = typed.split_once('@').is_some_and(|(name, _)| !name.is_ascii());
-            if is_unicode && normalize::address(&typed).is_none() { Err(FieldError::Address) } else { Ok(()) }
+            check_address(&text("email-opt"))
         }
         _ => Ok(()),
     }
+}
+
+/// Checks the e-mail address with which somebody logs in.
+pub fn check_address(typed: &str) -> Result<(), FieldError> {
+    let is_unicode = typed.split_once('@').is_some_and(|(name, _)| !name.is_ascii());
+    if is_unicode && normalize::address(typed).is_none() { Err(FieldError::Address) } else { Ok(()) }
 }

@@ -126,12 +126,7 @@ pub fn records(params: &Params) -> i64 {
     sent.trim().parse().unwrap_or(0)
 }
 
-/// In which language whoever has sent this is answered, with these parameters.
-pub fn language_of(request: &v1::ClientRequest, params: &Params) -> Language {
-    Language::chosen(Some(words_of(request, params).code()), None, None)
-}
-
-/// The same among all languages that have a catalogue.
+/// Returns the catalogue of the language in which the sender of this request is answered.
 pub fn words_of(request: &v1::ClientRequest, params: &Params) -> &'static Words {
     let sent = |name| header(request, name).map_or(&[][..], |value| &value[..]);
     spoken(params, sent("cookie"), sent("accept-language"))

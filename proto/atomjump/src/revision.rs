@@ -116,7 +116,7 @@ pub struct Reviser<'a> {
 impl<'a> Reviser<'a> {
     /// `None` if the session may not read the forum. `is_owner`: the hubs know it as the forum's owner.
     pub fn of(call: &'a Call, session: Session<'_>, view: &impl ReadView, is_owner: bool) -> Option<Self> {
-        let viewer = search::reader(&call.request, session, view)?;
+        let viewer = search::viewer(&call.request.ip, session, view)?;
         let is_subscriber = viewer.user.is_some_and(|user| view.is_subscriber(user));
         let may_write = is_owner || is_subscriber || !view.forum().is_some_and(new_rows::is_read_only);
         Some(Self { request: &call.request, viewer, may_write })

@@ -3,13 +3,8 @@
 //!
 //! What a hub says is believed: its commands go into the log unchecked. So nobody else may reach these services. Whoever has the
 //! secret can make such a certificate, so that the one is as good as the other; but nobody can write down a certificate's key on its
-//! way. The secret is shown to hubs of a version that does not look at certificates, and where there is no TLS, as in a simulation.
+//! way. The secret is shown by a hub that asks to join, and where there is no TLS, as in a simulation.
 //! Never logs or returns it.
-
-use std::sync::{
-    Arc,
-    atomic::{AtomicBool, Ordering},
-};
 
 use tonic::{
     Request, Status,
@@ -29,11 +24,10 @@ const HEADER: &str = "loop-group-secret";
 /// A channel to another hub, on which every call shows the secret.
 pub type HubChannel = InterceptedService<Channel, AttachSecret>;
 
-/// Shows the group's secret with every call, if there is one. All clones of it end that together.
+/// Shows the group's secret with every call, if there is one.
 #[derive(Clone)]
 pub struct AttachSecret {
     secret: Option<MetadataValue<Ascii>>,
-    is_kept: Arc<AtomicBool>,
 }
 
 impl AttachSecret {
@@ -43,12 +37,7 @@ impl AttachSecret {
         if let Some(value) = &mut value {
             value.set_sensitive(true);
         }
-        Self { secret: value, is_kept: Arc::default() }
-    }
-
-    /// Shows it no more, to anybody.
-    pub fn keep(&self) {
-        self.is_kept.store(true, Ordering::Relaxed);
+        Self { secret: value }
     }
 
     /// `channel`, with the secret on every call.
@@ -59,7 +48,7 @@ impl AttachSecret {
 
 impl Interceptor for AttachSecret {
     fn call(&mut self, mut request: Request<()>) -> Result<Request<()>, Status> {
-        if let Some(secret) = self.secret.as_ref().filter(|_| !self.is_kept.load(Ordering::Relaxed)) {
+        if let Some(secret) = &self.secret {
             request.metadata_mut().insert(HEADER, secret.clone());
         }
         Ok(request)
@@ -189,14 +178,6 @@ mod tests {
         certified.extensions_mut().insert(ByHub);
         assert_eq!(code(&guard, &certified), Code::Ok);
         assert!(guard.check_newcomer(&certified).is_ok());
-
-        let shows = AttachSecret::new(Some(&secret(SECRET)));
-        let is_shown =
-            |mut shows: AttachSecret| shows.call(Request::new(())).unwrap().metadata().contains_key(HEADER);
-        let clone = shows.clone();
-        assert!(is_shown(clone.clone()));
-        shows.keep();
-        assert!(!is_shown(clone));
     }
 
     #[test]

@@ -6,7 +6,7 @@ use std::{
     ops::{Bound, RangeBounds},
 };
 
-use loop_proto::breakage::{self, Breakage};
+use loop_proto::breakage::Bug;
 use openraft::{
     LogState, OptionalSend, RaftLogReader,
     storage::{IOFlushed, RaftLogStorage},
@@ -130,7 +130,7 @@ impl RaftLogStorage<HubRaft> for LogStore {
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
         let vote = *vote;
-        if breakage::is_on(Breakage::VoteNotDurable) {
+        if Bug::VoteNotDurable.is_on() {
             self.inner.state.lock().vote = Some(vote);
             return Ok(());
         }

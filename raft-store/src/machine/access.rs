@@ -20,7 +20,6 @@ use super::{
 
 /// Who wants to enter.
 #[derive(Clone, Copy)]
-#[non_exhaustive]
 pub enum Principal<'a> {
     /// A client, with the record of its session if that has one.
     Session(Option<&'a v1::SessionRecord>),
@@ -30,7 +29,6 @@ pub enum Principal<'a> {
 
 /// Why somebody may not enter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Exclusion {
     /// The forum is, or would be, that of a private site which is gone.
     Closed,

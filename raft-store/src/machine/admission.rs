@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 
 use loop_atomjump::fake_ip;
 use loop_proto::{
-    breakage::{self, Breakage},
+    breakage::Bug,
     ids::{ForumId, HubTime, MessageId},
     rate_limit::{Quota, TokenBucket},
     sites::{Denial, Remaining, Scope},
@@ -64,7 +64,7 @@ impl<'a> Applicant<'a> {
         let strictest = bans
             .filter_map(|entry| self.state.in_force(entry, self.now))
             .max_by_key(|(mute, left)| (!mute, left.0.unwrap_or(u64::MAX)));
-        match strictest.filter(|_| !breakage::is_on(Breakage::BanIgnored)) {
+        match strictest.filter(|_| !Bug::BanIgnored.is_on()) {
             Some((false, left)) => return Err(Denial::Banned(left)),
             Some((true, left)) if !sender.to_staff => return Err(Denial::Muted(left)),
             _ => {}
@@ -147,7 +147,7 @@ impl HubState {
     /// The bans of a person, also those from before a login or an erasure.
     fn bans_of(&self, scope: Scope, user: u32) -> impl Iterator<Item = &Arc<Entry>> {
         // Few sites have bans, and so few writes pay for the hash.
-        let has_bans = self.level >= level::INVENTORY && self.sites.usage(scope, Kind::Ban).0 > 0;
+        let has_bans = self.level >= level::RELEASE_0_2 && self.sites.usage(scope, Kind::Ban).0 > 0;
         let identity = has_bans.then(|| self.identity_hash(scope, user)).flatten();
         let earlier =
             identity.into_iter().flat_map(move |hash| self.sites.at_address(scope, Kind::Ban, hash));

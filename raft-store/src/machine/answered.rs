@@ -3,10 +3,7 @@
 //! A busy hub remembers a million requests, and reads one again only for a retry. As structs, they would take more memory than all its other
 //! tables. Copies of the queue share what has not changed, as in `shared`. The packed form never leaves the process.
 
-use std::{
-    collections::VecDeque,
-    sync::{Arc, OnceLock},
-};
+use std::{collections::VecDeque, sync::Arc};
 
 use loop_proto::{
     ids::{ForumId, HubTime, MessageId, PeerId, RequestId, TaskId},
@@ -146,18 +143,12 @@ struct Chunk {
     bytes: Vec<u8>,
     /// Where each entry ends in `bytes`.
     ends: Vec<u32>,
-    /// Only [`AnsweredQueue::get_ref`] fills this.
-    unpacked: OnceLock<Vec<SeenRequest>>,
 }
 
 impl Chunk {
     fn entry(&self, index: usize) -> &[u8] {
         let start = index.checked_sub(1).map_or(0, |before| self.ends[before]);
         &self.bytes[start as usize..self.ends[index] as usize]
-    }
-
-    fn entries(&self) -> impl Iterator<Item = &[u8]> {
-        (0..self.ends.len()).map(|index| self.entry(index))
     }
 }
 
@@ -190,7 +181,6 @@ impl AnsweredQueue {
         let chunk = Arc::make_mut(self.chunks.back_mut().expect("there is a chunk by now"));
         pack(id, seen, answer, &mut chunk.bytes);
         chunk.ends.push(chunk.bytes.len() as u32);
-        chunk.unpacked.take();
         if chunk.ends.len() == CHUNK {
             chunk.bytes.shrink_to_fit();
         }
@@ -213,13 +203,6 @@ impl AnsweredQueue {
     pub fn get(&self, number: u32) -> Option<Entry> {
         let (chunk, index) = self.locate(number)?;
         Some(Entry::unpack(chunk.entry(index)))
-    }
-
-    /// Serves the released functions that return references. The entry's whole chunk stays unpacked afterwards.
-    pub fn get_ref(&self, number: u32) -> Option<&SeenRequest> {
-        let (chunk, index) = self.locate(number)?;
-        let unpack_all = || chunk.entries().map(|bytes| Entry::unpack(bytes).into_request()).collect();
-        chunk.unpacked.get_or_init(unpack_all).get(index)
     }
 
     /// Returns all entries, the oldest first.
@@ -312,7 +295,7 @@ mod tests {
         let mut queue = AnsweredQueue { first: 0_u32.wrapping_sub(CHUNK as u32), ..AnsweredQueue::default() };
         for entry in (0..600).map(varied) {
             let number = queue.push(entry.id, &entry.seen, &entry.answer);
-            assert!(queue.get_ref(number) == Some(&entry.into_request()));
+            assert!(queue.get(number).map(Entry::into_request) == Some(entry.into_request()));
         }
 
         let copy = queue.clone();

@@ -2,12 +2,7 @@
 
 use std::sync::{Arc, LazyLock};
 
-use loop_proto::{
-    breakage::{self, Breakage},
-    ids::PeerId,
-    sites::Scope,
-    v1,
-};
+use loop_proto::{breakage::Bug, ids::PeerId, sites::Scope, v1};
 
 use super::{
     content::ContentFile,
@@ -66,7 +61,7 @@ impl HubState {
         let mut confirmed = forum.replicas.iter().filter(|replica| replica.is_confirmed());
         let is_needed =
             forum.serving().any(is_in_hub) || !confirmed.any(|replica| self.is_volunteer(replica.peer));
-        is_needed && !(breakage::is_on(Breakage::ConfinedUnarchived) && self.is_confined(forum))
+        is_needed && !(Bug::ConfinedUnarchived.is_on() && self.is_confined(forum))
     }
 
     /// Whether every copy must have a file: no volunteer has it, or they are long away while another peer can still give it.

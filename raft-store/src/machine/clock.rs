@@ -4,10 +4,7 @@
 //! were off or their clocks are wrong. So what cannot be undone counts only the time that the hubs have seen pass, until an operator
 //! confirms the jump. If the clocks come back instead, the log's time is set back with them.
 
-use loop_proto::{
-    breakage::{self, Breakage},
-    ids::HubTime,
-};
+use loop_proto::{breakage::Bug, ids::HubTime};
 
 use super::{
     jumps::{Clock, Jump, STEP_MAX_MS, StepBack},
@@ -53,7 +50,7 @@ impl HubState {
         if let Some(latest_s) = later_steps.map(|step| step.to_s).min() {
             return (at_s > latest_s).then_some(latest_s);
         }
-        // Steps before `level::STEPS_BACK` are not remembered, so only a date in the future gives a message away.
+        // Steps before `level::RELEASE_0_4` are not remembered, so only a date in the future gives a message away.
         let is_ahead = self.clock.set_back_ms > 0 && at_s > self.now.seconds();
         is_ahead.then_some(self.clock.set_back_to.seconds())
     }
@@ -81,11 +78,10 @@ pub(super) fn advance(state: &mut HubState, stamp: HubTime) {
     let at = HubTime(stamp.0.saturating_sub(state.clock.set_back_ms));
     let step_ms = at.0.saturating_sub(state.now.0);
     state.skew_ms = state.skew_ms.saturating_add(step_ms.saturating_sub(STEP_MAX_MS));
-    if step_ms > STEP_MAX_MS && state.level >= level::CLOCK_JUMPS && !breakage::is_on(Breakage::JumpBelieved)
-    {
+    if step_ms > STEP_MAX_MS && state.level >= level::RELEASE_0_2 && !Bug::JumpBelieved.is_on() {
         state.clock.jump(at, step_ms);
     }
-    state.now = if breakage::is_on(Breakage::TimeFalls) { at } else { state.now.max(at) };
+    state.now = if Bug::TimeFalls.is_on() { at } else { state.now.max(at) };
 }
 
 /// One decided change.
@@ -102,7 +98,7 @@ pub(super) fn evolve(state: &mut HubState, change: ClockChange) {
             assert!(by_ms <= state.skew_ms, "the elapsed time {} would fall", elapsed.0);
             (state.now, state.skew_ms) = (to, state.skew_ms - by_ms);
             state.clock.set_back(to, by_ms);
-            if state.level >= level::STEPS_BACK {
+            if state.level >= level::RELEASE_0_4 {
                 let unfinished = unfinished_messages(state);
                 state.clock.remember(StepBack {
                     next_message: state.next_message,
@@ -139,7 +135,7 @@ mod tests {
     fn state() -> HubState {
         let mut state = HubState::new(Bounds::default());
         advance(&mut state, HubTime(START));
-        state.level = level::CLOCK_JUMPS;
+        state.level = level::RELEASE_0_2;
         state
     }
 
@@ -188,7 +184,7 @@ mod tests {
         // These are the hours with which messages 1 to 6 are dated. The time is set back after the third and the fifth.
         let written = [0, 2, 9, 2, 9, 4];
         // The older level must go on deciding as it was released.
-        let cases = [(level::STEPS_BACK, [0, 1, 1, 2, 3, 4]), (level::STEPS_BACK - 1, [0, 2, 3, 2, 3, 4])];
+        let cases = [(level::RELEASE_0_4, [0, 1, 1, 2, 3, 4]), (level::RELEASE_0_3, [0, 2, 3, 2, 3, 4])];
         for (level, expected) in cases {
             let mut state = state();
             state.level = level;
@@ -210,7 +206,7 @@ mod tests {
     #[test]
     fn a_message_that_is_sent_after_a_step_back_keeps_its_date() {
         let mut state = state();
-        state.level = level::STEPS_BACK;
+        state.level = level::RELEASE_0_4;
         step(&mut state, 10 * HOUR);
         let forum = ForumId::new(7).unwrap();
         let typed = OpenMessage { forum, author: None, address: String::new(), at: state.elapsed_time() };

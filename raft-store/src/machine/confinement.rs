@@ -4,7 +4,7 @@
 //! once it is not [exposed](HubState::is_exposed).
 
 use loop_proto::{
-    breakage::{self, Breakage},
+    breakage::Bug,
     ids::{ForumId, ForumKey, PeerId},
     sites::Scope,
     uploads::UploadName,
@@ -45,7 +45,7 @@ impl HubState {
 
     /// Whether a password confines its forum. That is the default in a group that has an anchor before it has a forum.
     pub fn passwords_confine(&self) -> bool {
-        let is_new = || self.level >= level::CONFINEMENT && self.forums.is_empty();
+        let is_new = || self.level >= level::RELEASE_0_2 && self.forums.is_empty();
         self.sites
             .confinement(Scope::GROUP)
             .map_or_else(|| is_new() && self.peers().any(Peer::is_anchor), |record| record.confined)
@@ -84,7 +84,7 @@ impl HubState {
     pub fn may_hold(&self, peer: PeerId, forum: &Forum) -> bool {
         self.is_trusted(peer)
             || !(self.is_confined(forum) || self.is_withheld_until_encrypted(forum))
-            || breakage::is_on(Breakage::ConfinementIgnored)
+            || Bug::ConfinementIgnored.is_on()
     }
 
     /// Whether a user is of the staff of a forum's site, or of its single sign-on. Outside sites that is only the forum's owner.
@@ -106,7 +106,7 @@ impl HubState {
     /// Whether only trusted peers may get an image; `None`: a new one. Where there are none, a withheld image goes to volunteers,
     /// and [needs encryption](Self::needs_image_encryption).
     pub fn needs_trusted_peer(&self, image: Option<&Upload>) -> bool {
-        let is_withheld = image.map_or(self.level >= level::CONFINEMENT, |image| image.is_withheld);
+        let is_withheld = image.map_or(self.level >= level::RELEASE_0_2, |image| image.is_withheld);
         is_withheld && self.trusted_peers().next().is_some()
             || image.is_some_and(|image| self.is_in_confined_forums(image))
     }
@@ -116,7 +116,7 @@ impl HubState {
         let is_private = |image: &Upload| {
             image.is_withheld || self.is_shown_only_in(image, |forum| !self.is_open_to_all(forum))
         };
-        self.level >= level::SAFE_DEFAULTS && image.is_none_or(is_private) && !self.needs_trusted_peer(image)
+        self.level >= level::RELEASE_2_0 && image.is_none_or(is_private) && !self.needs_trusted_peer(image)
     }
 
     /// How many images of a forum untrusted peers have, and should not.
@@ -147,7 +147,8 @@ impl HubState {
             for (name, _) in UploadName::each_in(&row.text).take_while(|_| is_public) {
                 let is_withheld = self.uploads.upload(name).is_some_and(|image| image.is_withheld);
                 let is_for_all = |forum: &Forum| {
-                    !self.is_confined(forum) && (self.level < level::ENCRYPTION || self.is_open_to_all(forum))
+                    !self.is_confined(forum)
+                        && (self.level < level::RELEASE_0_4 || self.is_open_to_all(forum))
                 };
                 if is_withheld && self.forum(forum).is_some_and(is_for_all) {
                     self.uploads.publish(name);

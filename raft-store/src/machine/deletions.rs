@@ -83,7 +83,7 @@ impl HubState {
 
     /// Whether a user's writes are refused. Their sessions end a moment after their erasure has begun.
     pub(super) fn is_being_erased(&self, user: u32) -> bool {
-        self.level >= level::WITHDRAWALS
+        self.level >= level::RELEASE_0_4
             && self.sites.get(&Key::new(Scope::GROUP, Kind::Erasure, user.into())).is_some()
     }
 }

@@ -47,7 +47,7 @@ fn turn(row: &v1::MessageStored, at_desk: Option<u32>, is_of_team: impl Fn(u32) 
 impl HubState {
     /// The entries to store so that the inbox of a forum's site has these rows, which are in the order of their ids.
     pub fn derive_conversations(&self, forum: ForumKey, rows: &[v1::MessageStored]) -> Vec<Entry> {
-        let home = self.sites.of_forum(forum).filter(|_| self.level >= level::OUTBOX);
+        let home = self.sites.of_forum(forum).filter(|_| self.level >= level::RELEASE_0_2);
         let Some((site, entry)) = home.and_then(|site| Some((site, self.sites.forum(site, forum)?))) else {
             return Vec::new();
         };
@@ -162,7 +162,7 @@ mod tests {
     fn a_question_claims_its_forum_and_only_a_new_one_reopens_its_conversation() {
         let (mut state, site, forum) =
             (HubState::new(Bounds::default()), Scope([b'1'; 16]), ForumKey([2; 16]));
-        state.level = level::OUTBOX;
+        state.level = level::RELEASE_0_2;
         let desk = v1::SiteRecord { owner: OWNER, desk: true, ..Default::default() };
         let own = v1::SiteForum { name: "1111111111111111/~a".into(), ..Default::default() };
         for value in [Value::Site(Box::new(desk)), Value::Forum(Box::new(own))] {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use loop_atomjump::{Fallback, Given, Writer, fake_ip};
 use loop_proto::{
-    breakage::{self, Breakage},
+    breakage::Bug,
     ids::{ForumId, MessageId, TaskId},
     v1,
 };
@@ -25,7 +25,7 @@ pub struct DraftBasis {
 impl HubState {
     /// Whether the group takes drafts.
     pub fn is_drafting(&self) -> bool {
-        self.level >= level::DRAFTS && self.bounds.drafting != 0
+        self.level >= level::PREVIEW_2 && self.bounds.drafting != 0
     }
 
     /// The basis for a draft of this task, or why a peer has to execute it.
@@ -72,7 +72,7 @@ impl HubState {
         // Begun in this browser before its writer logged in, it is another user's: what is said is kept all the same.
         let address = || fake_ip(task.session.as_ref().map_or("", SessionKey::as_str).as_bytes());
         let is_from_before =
-            self.level >= level::ACCOUNTS && !is_open && table.is_from(named, task.forum, &address());
+            self.level >= level::PREVIEW_1 && !is_open && table.is_from(named, task.forum, &address());
         (task.creates_message || comes_late || is_from_before, is_open.then_some(named))
     }
 
@@ -85,7 +85,7 @@ impl HubState {
         if forum.gap.is_some() || self.is_removed(forum.primary) {
             return Err(Fallback::Copies);
         }
-        let may_pass = || self.is_deserted(forum) || breakage::is_on(Breakage::DraftPassesTasks);
+        let may_pass = || self.is_deserted(forum) || Bug::DraftPassesTasks.is_on();
         if !forum.open_tasks.is_empty() && !may_pass() {
             return Err(Fallback::OpenTasks);
         }

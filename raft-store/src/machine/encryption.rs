@@ -24,7 +24,7 @@ use super::{
 };
 
 impl HubState {
-    /// Returns the key of private messages. A cluster has one from [`super::level::ENCRYPTION`] on.
+    /// Returns the key of private messages. A cluster has one from [`super::level::RELEASE_0_4`] on.
     pub const fn message_key(&self) -> Option<&MessageKey> {
         self.message_key.as_ref()
     }

@@ -47,7 +47,7 @@ pub(super) fn evolve(state: &mut HubState, change: ErasureChange) {
     }
 }
 
-/// The group reaches [`level::ERASURE`].
+/// The group reaches [`level::PREVIEW_2`].
 pub(super) fn begin(state: &mut HubState) {
     for forum in state.forums.iter() {
         state.authors.mark_unindexed(forum.id, state.next_user);
@@ -68,7 +68,7 @@ pub(super) fn note_deleted(state: &mut HubState, uploads: &[Arc<Upload>]) {
 
 /// The entry that has a file scrubbed, unless it is blocked anyway.
 pub(super) fn scrubbed_file(state: &HubState, hash: ContentHash) -> Option<Arc<Entry>> {
-    (state.level >= level::ERASURE && !state.is_blocked(hash))
+    (state.level >= level::PREVIEW_2 && !state.is_blocked(hash))
         .then(|| Arc::new(deleted_file(state, hash).until(state.now.seconds() + DELETED_FILE_AGE_S)))
 }
 

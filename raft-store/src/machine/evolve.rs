@@ -28,20 +28,18 @@ use super::{
     mail::MailStep,
     old_plaintext::OldPlaintext,
     open_messages::Step,
-    owners,
     peers::{Peer, PeerState},
     proposals::ProposalOutcome,
     receipts::SeenAnswer,
-    recent_changes::{RecentChanges, RowChange},
+    recent_changes::RowChange,
     record::{Assignment, FactsBody, Record, RecordBody, TaskBody},
     reminders::Reminders,
     replica::Replica,
     row_forms::EncryptedRows,
     sessions::{Session, SessionKey},
-    sign_on,
-    sites::{Entry, Key, Value},
+    sites::{Entry, Key},
     state::HubState,
-    subscribers,
+    subscribers, upgrades,
     uploads::UploadStep,
 };
 
@@ -315,14 +313,14 @@ pub(super) fn evolve(state: &mut HubState, change: Change, events: &mut Vec<Even
         Change::Clock(change) => clock::evolve(state, change),
         Change::BoundsSet(bounds) => state.bounds = bounds,
         Change::Founded => state.founded = true,
-        Change::LevelRaised { to, proposal } => raise_level(state, to, proposal),
+        Change::LevelRaised { to, proposal } => upgrades::raise_level(state, to, proposal),
         Change::Trimmed { through } => trim(state, through, events),
     }
 }
 
 /// Hubs round the locations in new posts. An exact one can still come from a backup, or from a post that has waited since an upgrade.
 fn store_session(state: &mut HubState, id: SessionKey, session: Session) {
-    let rounded = session.with_rounded_location().filter(|_| state.level >= level::ENCRYPTION);
+    let rounded = session.with_rounded_location().filter(|_| state.level >= level::RELEASE_0_4);
     state.sessions.store(id, rounded.unwrap_or(session));
 }
 
@@ -359,7 +357,7 @@ fn set_gap(state: &mut HubState, forum: ForumId, gap: Option<Gap>, events: &mut 
 /// Where no message is missing, the fingerprints are right, and stay.
 fn accept_loss(state: &mut HubState, forum: ForumId, events: &mut Vec<Event>) {
     if state.forum(forum).and_then(|forum| forum.gap.as_ref()?.missing) != Some(0) {
-        if state.level >= level::INVENTORY {
+        if state.level >= level::RELEASE_0_2 {
             let newest_id = u32::try_from(state.next_message - 1).unwrap_or(u32::MAX);
             edits::forget(state, forum);
             state.fingerprints.restart(forum, (state.now.seconds(), newest_id));
@@ -407,50 +405,6 @@ pub(super) fn upkeep(state: &mut HubState, upkeep: Upkeep, events: &mut Vec<Even
 fn set_access(state: &mut HubState, forum: ForumId, access: Access) {
     let now = state.elapsed_time();
     state.forums.set_access(forum, now, access);
-}
-
-fn raise_level(state: &mut HubState, to: u32, proposal: RequestId) {
-    if state.level < level::SESSIONS_BY_ELAPSED_TIME && to >= level::SESSIONS_BY_ELAPSED_TIME {
-        state.sessions.make_older(state.skew_ms);
-    }
-    if state.level < level::LOCKED_FORUMS_STAY && to >= level::LOCKED_FORUMS_STAY {
-        let now = state.elapsed_time();
-        state.forums.keep_locked(now);
-    }
-    if state.level < level::FINGERPRINTS && to >= level::FINGERPRINTS {
-        // Drawn by a hub, and in no record: no peer is ever told.
-        state.fingerprints.begin(proposal.0);
-    }
-    // Where there is no forum nothing was said before.
-    if state.level < level::REFUSALS && to >= level::REFUSALS && !state.forums.is_empty() {
-        state.last_said.begin(state.now);
-    }
-    if state.level < level::BY_TOKEN && to >= level::BY_TOKEN {
-        let codes = &state.join_codes;
-        state.peers.came_by_token(|peer| !codes.have_let_in(peer));
-    }
-    if state.level < level::DRAFTS && to >= level::DRAFTS {
-        state.recent_changes = RecentChanges::after(state.newest());
-    }
-    // Only a new group skips all levels at once. In an upgraded one, the operator enables sites.
-    if state.level == level::FIRST && to >= level::SITES {
-        let policy = v1::SitePolicy { enabled: true, creators: "accounts".to_owned(), ..Default::default() };
-        state.sites.store(Arc::new(Entry::of(Scope::GROUP, Value::Policy(policy))));
-    }
-    if state.level < level::ERASURE && to >= level::ERASURE {
-        erasure::begin(state);
-    }
-    if state.level < level::ENCRYPTION && to >= level::ENCRYPTION {
-        encryption::begin(state, proposal);
-        state.sessions.round_locations();
-        state.old_plaintext.has_old_users = state.newest() > 0;
-    }
-    if state.level < level::SAFE_DEFAULTS && to >= level::SAFE_DEFAULTS {
-        state.is_open_since_upgrade = state.is_open_by_earlier_default();
-        owners::forget_guest_owners(state);
-        sign_on::begin(state);
-    }
-    state.level = to;
 }
 
 fn trim(state: &mut HubState, through: u64, events: &mut Vec<Event>) {
@@ -525,15 +479,14 @@ fn append_with(
     state.tasks.push(record.clone());
     state.aside.follow(&record);
     follow_messages(state, &record, facts);
-    if let Some(forum) = record.forum.filter(|_| state.level >= level::CONFINEMENT) {
+    if let Some(forum) = record.forum.filter(|_| state.level >= level::RELEASE_0_2) {
         state.publish_images(forum, facts);
     }
-    if let Some(forum) = record.forum.filter(|_| proposal.is_some() && state.level >= level::REFUSALS) {
+    if let Some(forum) = record.forum.filter(|_| proposal.is_some() && state.level >= level::PREVIEW_1) {
         state.last_said.follow(forum, facts);
     }
-    let name =
-        if name == 0 && state.level >= level::SAFE_DEFAULTS { RowChange::name_in(facts) } else { name };
-    if state.level >= level::DRAFTS
+    let name = if name == 0 && state.level >= level::RELEASE_2_0 { RowChange::name_in(facts) } else { name };
+    if state.level >= level::PREVIEW_2
         && let Some((forum, change)) = record.forum.zip(RowChange::of(facts, name))
     {
         state.recent_changes.push(record.id.get(), forum, change);
@@ -564,10 +517,9 @@ fn append_with(
 fn follow_messages(state: &mut HubState, record: &Record, facts: &[v1::Fact]) {
     if let Some(forum) = record.forum.and_then(|id| state.forums.get(id)) {
         let was_empty = !forum.occupancy.has_any();
-        let with_older = state.level >= level::OLD_FINGERPRINTS;
-        state.fingerprints.follow(forum.id, record.id, facts, was_empty, with_older, state.now);
+        state.fingerprints.follow(forum.id, record.id, facts, was_empty, state.now);
         state.fingerprints.shrink_to(state.bounds.fingerprints_max);
-        if state.level >= level::ERASURE {
+        if state.level >= level::PREVIEW_2 {
             state.authors.follow(forum.id, facts, state.bounds.authors_max);
         }
     }

@@ -18,8 +18,7 @@ use loop_proto::{
 };
 use ring::digest::{SHA256, digest};
 
-/// Most of one forum's newest messages; above it so many become older ones at once. Before the feature level from which on these are known,
-/// they go.
+/// Most of one forum's newest messages; above it so many become older ones at once.
 const NEWEST_MAX: usize = 4096;
 const AGE_AT_ONCE: usize = 512;
 /// Most messages of all forums together unless the bound was changed, twelve bytes each. Above it the forum with most blocks of older ones gives up its first. Where there
@@ -363,15 +362,13 @@ impl Fingerprints {
         }
     }
 
-    /// Facts of a forum have joined the log, as this record. `was_empty`: there was no message in it before. `with_older`: not
-    /// only the newest messages are known.
+    /// Facts of a forum have joined the log, as this record. `was_empty`: there was no message in it before.
     pub fn follow(
         &mut self,
         forum: ForumId,
         record: TaskId,
         facts: &[v1::Fact],
         was_empty: bool,
-        with_older: bool,
         now: HubTime,
     ) {
         let Some(key) = self.key else { return };
@@ -396,9 +393,6 @@ impl Fingerprints {
             }
         }
         known.age();
-        if !with_older {
-            known.drop_oldest();
-        }
         self.len = self.len - len + known.len;
         let blocks_now = known.older.len();
         self.note_blocks(forum, blocks, blocks_now);

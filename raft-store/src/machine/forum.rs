@@ -10,7 +10,7 @@ use std::{
 use imbl::OrdMap;
 use loop_atomjump::Role;
 use loop_proto::{
-    breakage::{self, Breakage},
+    breakage::Bug,
     ids::{ForumEpoch, ForumId, ForumKey, HubTime, PeerId, TaskId},
     v1::{self, RejectionCode},
 };
@@ -78,7 +78,7 @@ pub struct Access {
     pub is_assisted: bool,
     /// Everybody may write in it who may read it, as the log has said. Else only those who have its row know whether that is so.
     pub is_writable: bool,
-    /// This is what the newest row of a forum that is not `is_writable` says, if that was stored at `level::SAFE_DEFAULTS` or later.
+    /// This is what the newest row of a forum that is not `is_writable` says, if that was stored at `level::RELEASE_2_0` or later.
     pub read_only: Option<bool>,
 }
 
@@ -209,7 +209,7 @@ impl Forum {
 
     /// Whether there is nothing in it, and nothing on its way into it; with `locked_stays`, nor a password that keeps others out.
     fn is_empty(&self, locked_stays: bool) -> bool {
-        let has_finished = self.occupancy.has_finished() && !breakage::is_on(Breakage::FullForumClosed);
+        let has_finished = self.occupancy.has_finished() && !Bug::FullForumClosed.is_on();
         let is_kept = locked_stays && self.is_private();
         !has_finished && !is_kept && self.occupancy.unfinished == 0 && self.open_tasks.is_empty()
     }

@@ -71,7 +71,6 @@ impl HubState {
         let is_erased = [guest, heir].into_iter().any(|user| self.tombstones.of_user(user).is_some());
         let has_room = sites.guests_of(heir).ids().len() < GUESTS_MAX
             && self.has_room_in(Scope::GROUP, Kind::Inheritance, entry.bytes());
-        (self.level >= level::SAFE_DEFAULTS && is_guest && !is_chain && !is_erased && has_room)
-            .then_some(entry)
+        (self.level >= level::RELEASE_2_0 && is_guest && !is_chain && !is_erased && has_room).then_some(entry)
     }
 }

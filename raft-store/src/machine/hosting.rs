@@ -75,7 +75,7 @@ impl HubState {
     /// Returns whether this is a server in use that has served anybody by default, and whose upgrade has not recorded that yet.
     pub(super) fn is_open_by_earlier_default(&self) -> bool {
         // A new group goes from the first level straight to the newest one.
-        let is_upgraded = self.level > level::FIRST && self.level < level::SAFE_DEFAULTS;
+        let is_upgraded = self.level > level::FIRST && self.level < level::RELEASE_2_0;
         let is_in_use = !self.forums.is_empty() || !self.accounts.is_empty();
         is_upgraded && is_in_use && self.chosen_hosting() == Hosting::Unchosen
     }

@@ -26,7 +26,7 @@ const RESTORE_MS: u64 = 86_400_000;
 impl HubState {
     /// The images that can be counted now, each with the forums in which to look; `None`: in all.
     pub fn uncounted_images(&self) -> impl Iterator<Item = (UploadName, Option<&BTreeSet<ForumId>>)> {
-        let is_due = self.level >= level::INVENTORY && !self.is_restoring_images();
+        let is_due = self.level >= level::RELEASE_0_2 && !self.is_restoring_images();
         let held = self.held_images(self.uploads.uncounted().map(|(_, upload)| upload));
         let mut are_all_reliable = None;
         self.uploads.uncounted().take_while(move |_| is_due).filter_map(move |(name, upload)| {

@@ -6,7 +6,6 @@ use super::state::HubState;
 
 /// The kinds of what is stored about a person, in the order of their erasure: the account goes after all that is found by its address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum PersonalData {
     /// Entries of the table of sites.
     Entries,

@@ -149,11 +149,6 @@ impl JoinCodes {
         }
     }
 
-    /// Whether this peer came by a code that is still known.
-    pub(super) fn have_let_in(&self, peer: PeerId) -> bool {
-        self.codes.values().any(|code| code.peers.contains(&peer))
-    }
-
     /// The code of that number.
     pub(super) fn get(&self, number: u32) -> Option<&JoinCode> {
         self.codes.get(&number)

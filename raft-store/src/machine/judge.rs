@@ -6,7 +6,7 @@ use loop_atomjump::{
     Call, Claim, Extent, Given, Going, Known, Rule, Session, conform, drafts, going, removal, repeated_since,
 };
 use loop_proto::{
-    breakage::{self, Breakage},
+    breakage::Bug,
     ids::{ForumId, HubTime, MessageId},
     v1::{self, fact::Kind},
 };
@@ -58,11 +58,11 @@ pub(super) fn judge_in(
     let is_open = Some(task.open_message.is_some_and(|id| state.open_messages.contains(id)));
     let waits_ms = state.now.0.saturating_sub(record.at.0);
     let known = match (record.forum, &call) {
-        (Some(forum), Some(call)) if state.level >= level::REFUSALS && waits_ms <= HELD_TO_IT_MS => Known {
+        (Some(forum), Some(call)) if state.level >= level::PREVIEW_1 && waits_ms <= HELD_TO_IT_MS => Known {
             is_open,
             is_repeated: is_repeated(state, forum, record.at, repeats),
             is_writable: state.forum(forum).is_some_and(|forum| forum.access.is_writable)
-                && !breakage::is_on(Breakage::RefusalBelieved),
+                && !Bug::RefusalBelieved.is_on(),
             going: going(call).map(|id| known_of(state, forum, id, task)),
         },
         _ => Known { is_open, ..Known::default() },
@@ -79,7 +79,7 @@ pub(super) fn known_removal(state: &HubState, record: &Record, task: &TaskBody) 
 
 /// Whether a message of that time repeats one with one of these hashes. `None`: it is not said to, or that is not known any more.
 fn is_repeated(state: &HubState, forum: ForumId, at: HubTime, hashes: &[u32]) -> Option<bool> {
-    if hashes.is_empty() || breakage::is_on(Breakage::RepetitionBelieved) {
+    if hashes.is_empty() || Bug::RepetitionBelieved.is_on() {
         return None;
     }
     state.last_said.has(forum, repeated_since(at.seconds()), hashes)
@@ -88,7 +88,7 @@ fn is_repeated(state: &HubState, forum: ForumId, at: HubTime, hashes: &[u32]) ->
 /// What is known of a message that the task wants to go.
 fn known_of(state: &HubState, forum: ForumId, id: MessageId, task: &TaskBody) -> Going {
     let user = Session::of(task.session.as_deref()).user();
-    let known = state.known_messages(forum).filter(|_| !breakage::is_on(Breakage::RemovalPassedOver));
+    let known = state.known_messages(forum).filter(|_| !Bug::RemovalPassedOver.is_on());
     Going {
         is_shown: known.is_some_and(|known| known.with_ids(id.get()..=id.get()).next().is_some()),
         is_typed: state.open_messages.contains(id),
@@ -115,16 +115,17 @@ fn judge_call(call: Option<&Call>, task: &TaskBody, claim: &Claim<'_>, extent: E
 }
 
 fn is_unchecked(rule: Rule) -> bool {
-    breakage::is_on(match rule {
-        Rule::Kind => Breakage::KindUnchecked,
-        Rule::Forum => Breakage::ForumUnchecked,
-        Rule::Message => Breakage::MessageUnchecked,
-        Rule::Columns => Breakage::ColumnsUnchecked,
-        Rule::Text => Breakage::TextUnchecked,
-        Rule::Place => Breakage::PlaceUnchecked,
-        Rule::Session => Breakage::SessionUnchecked,
-        Rule::Receipt => Breakage::ReceiptUnchecked,
-        Rule::Missing => Breakage::MissingUnchecked,
+    let bug = match rule {
+        Rule::Kind => Bug::KindUnchecked,
+        Rule::Forum => Bug::ForumUnchecked,
+        Rule::Message => Bug::MessageUnchecked,
+        Rule::Columns => Bug::ColumnsUnchecked,
+        Rule::Text => Bug::TextUnchecked,
+        Rule::Place => Bug::PlaceUnchecked,
+        Rule::Session => Bug::SessionUnchecked,
+        Rule::Receipt => Bug::ReceiptUnchecked,
+        Rule::Missing => Bug::MissingUnchecked,
         Rule::Unreadable | Rule::Content | Rule::Position | Rule::Rows => return false,
-    })
+    };
+    bug.is_on()
 }

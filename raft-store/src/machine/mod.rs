@@ -35,6 +35,7 @@ pub mod forum;
 mod forum_index;
 pub mod gap;
 pub mod heirs;
+mod history;
 mod hosting;
 pub mod image_counts;
 mod invariants;
@@ -80,6 +81,7 @@ mod subscribers;
 pub mod tasks;
 pub mod tombstones;
 mod unreadable;
+mod upgrades;
 pub mod uploads;
 mod verification;
 
@@ -102,6 +104,7 @@ pub use fingerprints::{Fingerprint, KnownMessages};
 pub use forum::{Access, Forum};
 pub use forum_index::Holdings;
 pub use gap::{Donor, Gap};
+pub use history::needed_level;
 pub use hosting::Hosting;
 pub use inventory::PersonalData;
 pub use invitations::{Invitation, InvitationStatus};
@@ -109,7 +112,6 @@ pub use join_codes::JoinCodes;
 pub use judge::changed_by_plugins;
 pub use judge::{judge, repeats};
 pub use jumps::Clock;
-use level::needed;
 pub use mail::Mail;
 pub use occupancy::Occupancy;
 pub use old_plaintext::OldPlaintext;
@@ -121,7 +123,7 @@ pub use reminders::Reminders;
 pub use replica::{JoinStage, Joining, Replica, ReplicaRole, ReplicaState};
 pub use resumption::{ID_JUMP_MIN, Salvaged};
 pub use row_forms::EncryptedRows;
-pub use sessions::{SessionId, SessionKey, Visitor};
+pub use sessions::{SessionKey, Visitor};
 pub use state::{HubState, NextIds};
 pub use subscribers::update_subscribers;
 pub use uploads::{Upload, Uploads};
@@ -167,6 +169,11 @@ pub fn apply_command(state: &mut HubState, command: v1::Command) -> Applied {
     if let Some(no) = check_level(state.level(), &command) {
         return Applied { outcome: no, events: Vec::new() };
     }
+    apply_at_any_level(state, command)
+}
+
+/// Applies a command without asking whether the state has reached its level. Hubs never do that, but tests build old states so.
+pub fn apply_at_any_level(state: &mut HubState, command: v1::Command) -> Applied {
     if let Some(extension) = command.body.as_ref().and_then(v1::extension::Command::from_body) {
         clock::advance(state, HubTime(command.at_ms));
         let decided = decide::extension::decide(state, extension);
@@ -192,7 +199,7 @@ pub fn read_command(command: impl Buf, known: u32) -> Result<v1::Command, Unknow
     let command = <v1::Command as prost::Message>::decode(command).map_err(|_| UnknownCommand)?;
     let level = match command.body.as_ref().ok_or(UnknownCommand)? {
         v1::command::Body::RaiseLevel(raise) => raise.level,
-        body => needed(body),
+        body => needed_level(body),
     };
     if level <= known { Ok(command) } else { Err(UnknownCommand) }
 }
@@ -205,7 +212,7 @@ pub fn apply_bytes(state: &mut HubState, command: impl Buf, known: u32) -> Resul
 /// The no to a command that needs a newer feature level than the group's, `level`. Leaders do not let such into the log: a hub that
 /// does not know it would stop.
 pub fn check_level(level: u32, command: &v1::Command) -> Option<v1::Outcome> {
-    let needed = needed(command.body.as_ref()?);
+    let needed = needed_level(command.body.as_ref()?);
     let no =
         v1::Rejection { code: v1::RejectionCode::Level.into(), held: needed.into(), current: level.into() };
     (needed > level).then_some(v1::Outcome { kind: Some(v1::outcome::Kind::Rejection(no)) })

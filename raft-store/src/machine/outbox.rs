@@ -30,7 +30,6 @@ const FAILED_KEPT_S: u64 = 30 * 86_400;
 
 /// Where somebody reads their mail.
 #[derive(Clone, Copy)]
-#[non_exhaustive]
 pub struct Mailbox<'a> {
     /// The address.
     pub email: &'a str,
@@ -56,7 +55,6 @@ impl Mailbox<'_> {
 
 /// Who may hear of something in a site.
 #[derive(Clone, Copy)]
-#[non_exhaustive]
 pub enum Readers<'a> {
     /// Staff and webhooks that have its topic, and these users as of a reply.
     Team(&'a [u32]),
@@ -167,7 +165,9 @@ impl HubState {
         readers: Readers<'_>,
     ) -> BTreeMap<Destination, Topic> {
         let mut all = BTreeMap::new();
-        let Some(record) = self.sites.site(site).filter(|_| self.level >= level::OUTBOX) else { return all };
+        let Some(record) = self.sites.site(site).filter(|_| self.level >= level::RELEASE_0_2) else {
+            return all;
+        };
         let (topic, author) = (notification.topic(), notification.author);
         let mut tell = |named: u32, topic: Topic| {
             let user = self.reader_for(site, named);

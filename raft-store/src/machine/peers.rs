@@ -102,7 +102,7 @@ pub struct Breach {
 ///
 /// A peer that reaches its limit of traffic pauses for up to 31 days, and its machine may be off when the pause ends.
 pub(super) const fn away_ms_max(level: u32) -> u64 {
-    let days = if level >= super::level::SAFE_DEFAULTS { 35 } else { 30 };
+    let days = if level >= super::level::RELEASE_2_0 { 35 } else { 30 };
     days * 24 * 60 * 60 * 1000
 }
 
@@ -264,9 +264,9 @@ impl Peers {
         self.by_id.insert(peer.id, peer);
     }
 
-    /// Takes note of who came by the token before hubs asked for that: from the beginning on, so that nobody's copies stop counting by it.
-    pub(super) fn came_by_token(&mut self, is_so: impl Fn(PeerId) -> bool) {
-        self.by_id.values_mut().for_each(|peer| peer.by_token = is_so(peer.id).then_some(HubTime(0)));
+    /// Notes that the peers from before join codes came by the token. It counts from the beginning, so that their copies go on counting.
+    pub(super) fn all_came_by_token(&mut self) {
+        self.by_id.values_mut().for_each(|peer| peer.by_token = Some(HubTime(0)));
     }
 
     pub(super) fn set_state(&mut self, id: PeerId, state: PeerState) {

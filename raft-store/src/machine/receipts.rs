@@ -49,17 +49,6 @@ impl PartialEq for Receipts {
 }
 
 impl Receipts {
-    /// The client's request of that id, if it is open or inside the window. It stays unpacked in memory, with its neighbours.
-    pub fn request(&self, id: RequestId) -> Option<&SeenRequest> {
-        self.open.get(&id).or_else(|| self.answered.get_ref(*self.numbers.get(&id)?))
-    }
-
-    /// How a task was answered, if that is inside the window. The answer stays unpacked in memory, with its neighbours.
-    pub fn answer_of(&self, task: TaskId) -> Option<(&SeenRequest, &SeenAnswer)> {
-        let seen = self.answered.get_ref(self.number_of(task)?)?;
-        Some((seen, seen.answer.as_ref()?))
-    }
-
     /// Returns whether the client's request is open or inside the window.
     pub(super) fn contains(&self, id: RequestId) -> bool {
         self.numbers.get(&id).is_some()

@@ -63,7 +63,7 @@ pub enum ReplicaState {
     },
 }
 
-/// A [`ReplicaState`] in the form that snapshots store and earlier releases export. An outdated replica is encoded as
+/// A [`ReplicaState`] in the form that snapshots store. An outdated replica is encoded as
 /// `Draining` with itself as the successor, so decisions use [`Replica::state`] instead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(missing_docs, reason = "`ReplicaState` describes each variant")]

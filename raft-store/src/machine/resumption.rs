@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use loop_proto::{
-    breakage::{self, Breakage},
+    breakage::Bug,
     content::{ContentHash, HOLDERS_MAX},
     ids::{ForumId, PeerId},
     uploads::Variant,
@@ -40,7 +40,6 @@ const RECOVERIES_MAX: usize = 64;
 
 /// What the new anchor has got.
 #[derive(Debug, Default)]
-#[non_exhaustive]
 pub struct Salvaged {
     /// The forums whose rows it has.
     pub forums: BTreeSet<ForumId>,
@@ -75,7 +74,7 @@ impl HubState {
             }
         }
 
-        if !breakage::is_on(Breakage::IdsReusedAfterLoss) {
+        if !Bug::IdsReusedAfterLoss.is_on() {
             for &[message, user, forum] in &salvaged.ids_elsewhere {
                 self.next_message = self.next_message.max(message);
                 self.next_user = self.next_user.max(user);
@@ -98,7 +97,7 @@ impl HubState {
         let jump = |next, max| first_id_after_loss(next, max, since_ms, now_ms);
         self.next_message = jump(self.next_message, self.bounds.message_id_max);
         self.next_user = jump(self.next_user, self.bounds.user_id_max);
-        if self.level() >= level::RESTORES {
+        if self.level() >= level::RELEASE_0_2 {
             self.forums.go_on_from(jump(self.forums.next_id(), i32::MAX.unsigned_abs()));
         }
     }

@@ -41,7 +41,7 @@ impl HubState {
         let own = Scope::of_forum(key);
         self.sites
             .of_forum(key)
-            .or_else(|| (self.level >= level::SITES && self.owner_of(own).is_some()).then_some(own))
+            .or_else(|| (self.level >= level::PREVIEW_2 && self.owner_of(own).is_some()).then_some(own))
     }
 
     /// The user who owns a scope, if they have an account.

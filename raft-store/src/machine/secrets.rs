@@ -114,7 +114,7 @@ impl HubState {
     /// Returns the unused invitations of staff, of forums' owners and of devices. It scans all entries.
     pub(super) fn open_invitations_of_people(&self) -> impl Iterator<Item = Key> {
         let counts =
-            |key: Key| self.level >= super::level::SAFE_DEFAULTS || self.sites.site(key.scope).is_some();
+            |key: Key| self.level >= super::level::RELEASE_2_0 || self.sites.site(key.scope).is_some();
         let of_staff = self
             .sites
             .after(None)

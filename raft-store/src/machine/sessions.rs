@@ -16,8 +16,7 @@ use super::{
     shared::{Keyed, PARTS, SharedMap, fold},
 };
 
-// `SessionId` is the name under which earlier releases exported the key.
-pub use loop_proto::session::{SessionKey, SessionKey as SessionId};
+pub use loop_proto::session::SessionKey;
 
 /// In so many portions all sessions can be looked at: nothing can be applied while the state is read.
 pub const PORTIONS: usize = PARTS;

@@ -19,7 +19,7 @@ pub const SIGN_ON_LASTS_S: u64 = 86_400;
 impl HubState {
     /// Returns the end of a session for which a token is shown now. Below its level, the result is 0, and the session has no end.
     pub(super) const fn end_of_new_sign_on(&self) -> u64 {
-        if self.level >= level::SAFE_DEFAULTS { self.now.seconds() + SIGN_ON_LASTS_S } else { 0 }
+        if self.level >= level::RELEASE_2_0 { self.now.seconds() + SIGN_ON_LASTS_S } else { 0 }
     }
 
     /// Returns the end of a session that a backup brings. It is 0 unless a token has begun the session.
@@ -125,7 +125,7 @@ mod tests {
 
     #[test]
     fn a_session_ends_a_day_after_its_last_token_and_does_not_come_back() {
-        let mut hubs = Hubs::at(level::SAFE_DEFAULTS);
+        let mut hubs = Hubs::at(level::RELEASE_2_0);
         assert_eq!(hubs.after(23), [true, true]);
         hubs.sign_in([1; 16], "ann", "unused");
         assert_eq!([hubs.after(23), hubs.after(1)], [[true, true], [false, true]]);
@@ -137,15 +137,15 @@ mod tests {
 
     #[test]
     fn a_session_from_before_the_upgrade_lasts_one_more_day() {
-        let mut hubs = Hubs::at(level::SAFE_DEFAULTS - 1);
+        let mut hubs = Hubs::at(level::RELEASE_1_0);
         assert_eq!(hubs.after(100), [true, true]);
-        hubs.apply(Body::RaiseLevel(v1::RaiseLevel { level: level::SAFE_DEFAULTS }));
+        hubs.apply(Body::RaiseLevel(v1::RaiseLevel { level: level::RELEASE_2_0 }));
         assert_eq!([hubs.after(23), hubs.after(1)], [[true, true], [false, true]]);
     }
 
     #[test]
     fn a_restored_session_keeps_its_end_or_gets_one() {
-        let hubs = Hubs::at(level::SAFE_DEFAULTS);
+        let hubs = Hubs::at(level::RELEASE_2_0);
         let tomorrow = hubs.now_s + SIGN_ON_LASTS_S;
         for (id, saved, restored) in
             [("ann", 7, 7), ("ann", 0, tomorrow), ("ann", u64::MAX, tomorrow), (BOT, 0, 0)]
@@ -158,7 +158,7 @@ mod tests {
 
     #[test]
     fn a_retired_key_leaves_a_session_that_is_known_to_have_ended() {
-        let mut hubs = Hubs::at(level::SAFE_DEFAULTS);
+        let mut hubs = Hubs::at(level::RELEASE_2_0);
         hubs.set_key("second");
         assert_eq!(hubs.after(0), [false, true]);
         assert!(hubs.state.is_session_revoked("ann"));

@@ -4,7 +4,7 @@ use std::{fmt, sync::Arc};
 
 use loop_atomjump::encryption::MessageKey;
 use loop_proto::{
-    breakage::{self, Breakage},
+    breakage::Bug,
     ids::{ForumId, ForumKey, HubTime, MessageId, PeerId, RequestId, TaskId},
     v1::{self, JoinCodeState},
 };
@@ -233,7 +233,7 @@ impl HubState {
 
     /// The time by which sessions age.
     pub(super) fn session_time(&self) -> HubTime {
-        if self.level >= level::SESSIONS_BY_ELAPSED_TIME { self.elapsed_time() } else { self.now }
+        if self.level >= level::PREVIEW_1 { self.elapsed_time() } else { self.now }
     }
 
     /// Returns how long a write must wait from `now`, so that its receipt replaces none before its time. `None`: it need not wait.
@@ -322,8 +322,7 @@ impl HubState {
     /// log it is told whenever it connects. A copy on its way does not survive such a gap.
     pub fn missed_by(&self, peer: PeerId, first: u64) -> impl Iterator<Item = &Forum> + '_ {
         let is_joining = move |forum: &Forum| forum.replica(peer).and_then(Replica::joining).is_some();
-        let is_behind =
-            move |forum: &Forum| forum.newest_facts >= first && !breakage::is_on(Breakage::GapForgotten);
+        let is_behind = move |forum: &Forum| forum.newest_facts >= first && !Bug::GapForgotten.is_on();
         // Nobody knows which forums the lost end of the log has changed.
         let has_diverged = self.recovery_without(first.saturating_sub(1)).is_some();
         self.forums_of(peer).filter(move |forum| has_diverged || is_behind(forum) || is_joining(forum))
@@ -439,7 +438,7 @@ impl HubState {
     /// Whether a peer was away for so long that its secret is good no more.
     pub(super) fn has_expired(&self, peer: &Peer) -> bool {
         let away_ms = peer.attendance.away_ms(self.elapsed_time());
-        self.level >= level::RENEWALS && away_ms.is_some_and(|away| away > away_ms_max(self.level))
+        self.level >= level::PREVIEW_1 && away_ms.is_some_and(|away| away > away_ms_max(self.level))
     }
 
     /// All peers, by id.
@@ -565,10 +564,9 @@ impl HubState {
     }
 
     /// What became of a client's request, if its task is open or its answer is inside the window.
-    /// Hubs do not call this, because the answer and its neighbours then stay unpacked in memory.
-    pub fn request(&self, id: RequestId) -> Option<(TaskId, Option<MessageId>, Option<&v1::Receipt>)> {
-        let seen = self.receipts.request(id)?;
-        Some((seen.task, seen.message, seen.answer.as_ref().map(|answer| answer.receipt.as_ref())))
+    pub fn request(&self, id: RequestId) -> Option<(TaskId, Option<MessageId>, Option<Arc<v1::Receipt>>)> {
+        let seen = self.receipts.get(id)?;
+        Some((seen.task, seen.message, seen.answer.map(|answer| answer.receipt)))
     }
 
     /// The ids given out next.

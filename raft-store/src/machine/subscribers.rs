@@ -16,7 +16,7 @@ use super::{forum::Forum, level, state::HubState};
 pub(super) const LISTED_MAX: usize = 2 * loop_atomjump::SUBSCRIPTIONS_MAX;
 
 impl Forum {
-    /// Returns its subscribers. Those of a forum from before [`level::SUBSCRIBERS`] are unknown until the leader has read them.
+    /// Returns its subscribers. Those of a forum from before [`level::RELEASE_0_4`] are unknown until the leader has read them.
     pub fn subscribers(&self) -> Option<&v1::ForumSubscribers> {
         self.occupancy.subscribers.as_deref()
     }
@@ -25,7 +25,7 @@ impl Forum {
 impl HubState {
     /// Returns whether the leader has yet to read a forum's subscribers from its copies.
     pub fn needs_subscriber_list(&self, forum: &Forum) -> bool {
-        self.level >= level::SUBSCRIBERS && forum.subscribers().is_none()
+        self.level >= level::RELEASE_0_4 && forum.subscribers().is_none()
     }
 
     /// Returns whether a user has an account, or has written something. A group user has neither.

@@ -3,11 +3,7 @@
 //! A message's tombstone names its forum. So a peer that lies about a deletion harms no other forum, and the tombstone outlasts the
 //! forum's id.
 
-use loop_proto::{
-    breakage::{self, Breakage},
-    ids::ForumKey,
-    v1,
-};
+use loop_proto::{breakage::Bug, ids::ForumKey, v1};
 
 use super::packed::PackedMap;
 
@@ -94,8 +90,7 @@ impl Tombstones {
 
     /// Whether a finished message was deleted, other than for its age.
     pub fn has_message(&self, forum: ForumKey, id: u32) -> bool {
-        self.messages.get(&MessageKey::new(of_forum(forum), id)).is_some()
-            && !breakage::is_on(Breakage::TombstonesIgnored)
+        self.messages.get(&MessageKey::new(of_forum(forum), id)).is_some() && !Bug::TombstonesIgnored.is_on()
     }
 
     /// Whether a message from this time was deleted, for its age or otherwise.

@@ -8,7 +8,6 @@ use super::fingerprints::{Fingerprint, KnownMessages};
 
 /// What the fingerprints say of a row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Verification {
     /// It is what was written.
     Verified,

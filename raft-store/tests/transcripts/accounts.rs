@@ -97,7 +97,7 @@ impl Hubs {
 
     fn open_forum(&mut self, name: &[u8]) -> u32 {
         let key = ForumKey::of_name(name).0.to_vec().into();
-        let (title, is_claimable) = (new_rows::title(name), self.state.level() >= level::SAFE_DEFAULTS);
+        let (title, is_claimable) = (new_rows::title(name), self.state.level() >= level::RELEASE_2_0);
         let open = v1::OpenForum { key, replicas: vec![1], title, is_claimable, ..Default::default() };
         match self.run(Body::OpenForum(open)) {
             Kind::ForumOpened(opened) => opened.forum_id,
@@ -272,23 +272,6 @@ fn nothing_is_left_of_a_deleted_account_and_a_new_one_of_its_address_is_another_
 }
 
 #[test]
-fn a_new_password_ends_no_session_before_all_hubs_know_that_it_does() {
-    let mut hubs = Hubs { state: HubState::new(Bounds::STANDARD), commands: 0, rows: Vec::new() };
-    hubs.run(Body::RaiseLevel(v1::RaiseLevel { level: level::ACCOUNTS }));
-    hubs.log_in("aaa", ANN, "hash-1", true).unwrap();
-    let opened_at = hubs.state.accounts().get(ANN).unwrap().opened_at;
-    assert_eq!(opened_at, HubTime(0), "nor is it noted when there is an account");
-    assert_eq!(hubs.reset("hash-1", "hash-2"), Err(RejectionCode::Level));
-    hubs.reset("", "hash-2").unwrap();
-    assert!(hubs.state.session("aaa").is_some());
-    assert!(snapshot::decode_at(&snapshot::encode(&hubs.state), level::ACCOUNTS).is_ok());
-    hubs.run(Body::RaiseLevel(v1::RaiseLevel { level: level::PASSWORD_ROUNDS }));
-    assert!(hubs.state.session("aaa").is_some());
-    hubs.reset("", "hash-3").unwrap();
-    assert!(hubs.state.session("aaa").is_none());
-}
-
-#[test]
 fn an_owner_has_browsers_introduced_once_all_hubs_know_of_it() {
     let mut hubs = Hubs::new();
     let forum_id = hubs.open_forum(b"own");
@@ -306,7 +289,6 @@ fn an_owner_has_browsers_introduced_once_all_hubs_know_of_it() {
     assert!(!is_assisted(&hubs));
 
     let mut old = Hubs { state: HubState::new(Bounds::STANDARD), commands: 0, rows: Vec::new() };
-    old.run(Body::RaiseLevel(v1::RaiseLevel { level: level::ASSISTED_FORUMS - 1 }));
     assert_eq!(old.told(wish(true)), Err(RejectionCode::Level));
 }
 
@@ -354,12 +336,12 @@ fn only_the_sole_author_of_a_forum_can_claim_it() {
 #[test]
 fn an_upgrade_keeps_owners_and_an_open_server_in_use_but_makes_no_guest_an_owner() {
     let upgrade = Body::RaiseLevel(v1::RaiseLevel { level: level::KNOWN });
-    let mut unused = Hubs::at(level::SAFE_DEFAULTS - 1);
+    let mut unused = Hubs::at(level::RELEASE_1_0);
     unused.run(upgrade.clone());
     unused.open_forum(b"later");
     assert_eq!(unused.state.hosting(), Hosting::Unchosen);
 
-    let mut hubs = Hubs::at(level::SAFE_DEFAULTS - 1);
+    let mut hubs = Hubs::at(level::RELEASE_1_0);
     let (anns, guests) = (hubs.open_forum(b"anns"), hubs.open_forum(b"guests"));
     hubs.log_in("ann", ANN, "hash-1", true).unwrap();
     hubs.write("ann", anns);
@@ -376,7 +358,7 @@ fn an_upgrade_keeps_owners_and_an_open_server_in_use_but_makes_no_guest_an_owner
 
 #[test]
 fn in_the_logs_of_earlier_levels_the_first_author_owns_the_forum_once_they_have_an_account() {
-    let mut hubs = Hubs::at(level::SAFE_DEFAULTS - 1);
+    let mut hubs = Hubs::at(level::RELEASE_1_0);
     let (new, known, other) = (hubs.open_forum(b"new"), hubs.open_forum(b"known"), hubs.open_forum(b"other"));
     let ann = hubs.write("ann", new).user_id;
     let eve = hubs.write("eve", new).user_id;
@@ -437,16 +419,6 @@ fn a_name_that_was_on_its_way_logs_nobody_in_whose_session_is_over() {
     assert!(hubs.state.session("aaa").is_none() && hubs.state.session("thief").is_none());
     hubs.log_in("aaa", ANN, "hash-2", false).unwrap();
     assert_eq!(hubs.told(named("aaa", "hash-2")), Ok(()));
-}
-
-#[test]
-fn before_its_level_a_forum_is_nobodys_who_opened_it_without_an_account() {
-    let mut hubs = Hubs::at(level::FIRST_AUTHORS - 1);
-    let forum = hubs.open_forum(b"ajps_test");
-    hubs.write("aaa", forum);
-    hubs.log_in("aaa", ANN, "hash-1", true).unwrap();
-    assert_eq!(hubs.owner(forum), None);
-    assert_eq!(hubs.state.accounts().get(ANN).unwrap().name, "");
 }
 
 #[test]
@@ -572,14 +544,6 @@ fn whoever_knew_a_session_before_its_log_in_is_nobody_in_particular_after_it() {
 }
 
 #[test]
-fn sessions_keep_their_ids_until_all_hubs_know_that_they_change() {
-    let mut hubs = Hubs { state: HubState::new(Bounds::STANDARD), commands: 0, rows: Vec::new() };
-    hubs.run(Body::RaiseLevel(v1::RaiseLevel { level: level::NEXT_SESSIONS - 1 }));
-    assert_eq!(hubs.log_in_as(("aaa", "bbb"), ANN, "hash-1", true), Err(RejectionCode::Level));
-    assert!(hubs.log_in("aaa", ANN, "hash-1", true).is_ok());
-}
-
-#[test]
 fn all_of_it_outlives_a_snapshot_and_nothing_of_it_is_there_before_its_level() {
     let mut hubs = Hubs::new();
     let forum = hubs.open_forum(b"own");
@@ -599,7 +563,7 @@ fn all_of_it_outlives_a_snapshot_and_nothing_of_it_is_there_before_its_level() {
 
     let mut old = Hubs { state: HubState::new(Bounds::STANDARD), commands: 0, rows: Vec::new() };
     assert_eq!(old.log_in("aaa", ANN, "hash-1", true), Err(RejectionCode::Level));
-    assert!(snapshot::decode_at(&snapshot::encode(&old.state), level::ACCOUNTS - 1).is_ok());
+    assert!(snapshot::decode_at(&snapshot::encode(&old.state), level::FIRST).is_ok());
 }
 
 #[test]
@@ -678,7 +642,7 @@ fn a_push_subscription_follows_its_session_and_ends_with_it_or_with_the_password
     }
     let store = values.into_iter().map(|value| Entry::of(site, value).to_wire()).collect();
     let change = Body::ChangeSites(v1::ChangeSites { scope: site.to_bytes(), store, ..Default::default() });
-    assert_eq!(level::needed(&change), level::PUSH);
+    assert_eq!(loop_raft_store::machine::needed_level(&change), level::RELEASE_0_3);
     hubs.told(change).unwrap();
     let sessions =
         |hubs: &Hubs| Vec::from_iter(hubs.state.sites().subscriptions(site).map(|one| one.session.clone()));

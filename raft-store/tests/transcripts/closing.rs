@@ -5,7 +5,7 @@ use loop_proto::{
     ids::RequestId,
     v1::{self, Endpoint, command::Body},
 };
-use loop_raft_store::machine::{Bounds, bounds::EMPTY_FORUM_GRACE_MS, level};
+use loop_raft_store::machine::{Bounds, bounds::EMPTY_FORUM_GRACE_MS};
 
 use crate::story::{Answer, Sent, Story};
 
@@ -313,16 +313,4 @@ fn a_forum_with_a_password_stays_though_nothing_is_in_it_until_the_password_is_t
     assert!(!is_due(&story));
     story.minutes_pass(1);
     assert!(is_due(&story));
-}
-
-#[test]
-fn a_forum_that_was_locked_while_a_hub_was_old_stays_once_all_are_new() {
-    let mut story = Story::with_a_forum(Bounds::STANDARD);
-    let raise = Body::RaiseLevel(v1::RaiseLevel { level: level::ACCOUNTS });
-    story.command("raise", RequestId([98; 16]), raise);
-    lock(&mut story, "hash");
-    story.minutes_pass(DAY);
-    assert!(is_due(&story), "as the old hubs have it");
-    let story = story.at_newest_level();
-    assert!(!is_due(&story));
 }

@@ -150,7 +150,7 @@ fn volunteers_get_in_plain_only_what_any_visitor_may_read() {
 
 #[test]
 fn revisions_repairs_and_late_answers_are_encrypted() {
-    let mut story = at_level(level::CIRCLE);
+    let mut story = at_level(level::RELEASE_0_3);
     import_both(&mut story);
     assert_readable(&story, 3, &[PUBLIC, WHISPER], &[PUBLIC, WHISPER]);
     let mut story = story.at_newest_level();
@@ -172,7 +172,7 @@ fn revisions_repairs_and_late_answers_are_encrypted() {
 
 #[test]
 fn rows_that_were_set_aside_before_the_upgrade_come_back_encrypted() {
-    let mut story = at_level(level::CIRCLE);
+    let mut story = at_level(level::RELEASE_0_3);
     import_both(&mut story);
     set_aside(&mut story);
     let mut story = story.at_newest_level();
@@ -217,8 +217,8 @@ fn plain_rows_are_noticed_whenever_they_become_private_or_reachable() {
         set_confinement(story, false, false);
     };
     let cases: [(&str, u32, Setting, Setting, bool); 5] = [
-        ("an upgrade", level::CIRCLE, |_| {}, upgrade, false),
-        ("an upgrade, and no volunteer has the forum", level::CIRCLE, entrust_holders, upgrade, true),
+        ("an upgrade", level::RELEASE_0_3, |_| {}, upgrade, false),
+        ("an upgrade, and no volunteer has the forum", level::RELEASE_0_3, entrust_holders, upgrade, true),
         ("a new password", level::KNOWN, |_| {}, |story| set_password(story, "x"), false),
         ("a confinement ends", level::KNOWN, confine_to_holders, release, true),
         (
@@ -251,7 +251,7 @@ fn plain_rows_are_noticed_whenever_they_become_private_or_reachable() {
 fn an_image_in_a_locked_forum_is_not_published() {
     let name = UploadName { user: 414, number: 1 };
     for (level, password, is_restricted) in
-        [(level::KNOWN, "", false), (level::KNOWN, "x", true), (level::CIRCLE, "x", false)]
+        [(level::KNOWN, "", false), (level::KNOWN, "x", true), (level::RELEASE_0_3, "x", false)]
     {
         let mut story = at_level(level);
         let file = Some(v1::UploadFile {
@@ -273,7 +273,7 @@ fn an_image_in_a_locked_forum_is_not_published() {
 #[test]
 fn each_cluster_has_its_own_key_and_its_hubs_compare_it() {
     let raised_by = |proposal: &str| {
-        let mut story = at_level(level::CIRCLE);
+        let mut story = at_level(level::RELEASE_0_3);
         let raise = Body::RaiseLevel(v1::RaiseLevel { level: level::KNOWN });
         story.command("raise", crate::story::request_id(proposal), raise);
         let digest = snapshot::digest(&story.state, 0);

@@ -7,7 +7,7 @@ use loop_proto::{
 use loop_raft_store::machine::{
     Bounds,
     Donor::{self, Complete, Partial},
-    Forum, level,
+    Forum,
 };
 use prost::Message;
 
@@ -188,15 +188,4 @@ fn of_a_repair_only_that_is_appended_which_the_fingerprints_confirm() {
         repair(vec![row(1, "one"), row(3, "made up")], vec![2, 4]),
         [Row::MessageStored(row(1, "one")), Row::MessageRemoved(removed)]
     );
-}
-
-#[test]
-fn a_group_with_older_hubs_notes_no_gap() {
-    let mut story = Story::with_a_forum(Bounds::STANDARD);
-    story.propose("raise", Body::RaiseLevel(v1::RaiseLevel { level: level::GAPS - 1 }));
-    story.presence(&[], &[1, 2]);
-    story.restart(178, 3);
-    set_states(&mut story, &[1, 2], PeerState::Removed);
-    story.reinstate(178, 3);
-    assert_eq!((roles(&story, 178), donors(&story)), ([vec![1, 2, 3], vec![], vec![]], None));
 }

@@ -69,7 +69,7 @@ fn message(id: u32, author: u32) -> v1::MessageStored {
 fn a_restored_session_is_logged_in_only_to_its_users_account_with_its_first_password() {
     use v1::backup_step::Step;
     let step = |step| Body::BackupStep(Box::new(v1::BackupStep { step: Some(step) }));
-    let early = Hubs::at(level::ERASURE, Bounds::STANDARD).run(step(Step::NextForumId(200)));
+    let early = Hubs::at(level::PREVIEW_2, Bounds::STANDARD).run(step(Step::NextForumId(200)));
     assert_eq!(early.unwrap_err(), RejectionCode::Level);
 
     let mut hubs = Hubs::new(Bounds::STANDARD);
@@ -183,8 +183,8 @@ fn a_snapshot_has_what_hubs_know_of_old_messages() {
 
 #[test]
 fn hubs_that_know_an_old_message_otherwise_find_out_within_a_round() {
-    let with_first = |level: u32, text: &str| {
-        let mut hubs = Hubs::at(level, Bounds::STANDARD);
+    let with_first = |text: &str| {
+        let mut hubs = Hubs::new(Bounds::STANDARD);
         hubs.set_apart((2867, 2900), (414, 500)).unwrap();
         let first = v1::MessageStored { text: text.into(), ..message(2867, 414) };
         let others = (2868..2900).map(|id| message(id, 414));
@@ -193,13 +193,9 @@ fn hubs_that_know_an_old_message_otherwise_find_out_within_a_round() {
         hubs.run(Body::TrimTasks(v1::TrimTasks { through, durable_watermark: through })).unwrap();
         hubs.state
     };
-    let told_apart = |level: u32| {
-        let (one, other) = (with_first(level, "tea"), with_first(level, "pea"));
-        let indexes = (0..1024).map(|round| round * COMPARED_EVERY);
-        indexes.filter(|index| digest(&one, *index) != digest(&other, *index)).count()
-    };
-    assert_eq!(told_apart(level::KNOWN), 1);
-    assert_eq!(told_apart(level::BY_TOKEN), 0, "hubs of before look at the newest messages alone");
+    let [one, other] = ["tea", "pea"].map(with_first);
+    let indexes = (0..1024).map(|round| round * COMPARED_EVERY);
+    assert_eq!(indexes.filter(|index| digest(&one, *index) != digest(&other, *index)).count(), 1);
 }
 
 #[test]
@@ -231,7 +227,7 @@ fn a_row_that_was_read_before_its_forum_changed_does_not_undo_the_change() {
     assert_eq!(store(&mut hubs, read_at), Err(RejectionCode::NotCaughtUp));
     let read_again_at = newest(&hubs);
     assert_eq!(store(&mut hubs, read_again_at), Ok(()));
-    let mut older = Hubs::at(level::COMPARED_ROWS - 1, Bounds::STANDARD);
+    let mut older = Hubs::at(level::FIRST, Bounds::STANDARD);
     let read_at = newest(&older);
     assert_eq!(store(&mut older, read_at), Err(RejectionCode::Level), "some hubs would not compare it");
 }

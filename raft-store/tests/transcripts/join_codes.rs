@@ -141,15 +141,13 @@ fn an_operator_says_whose_machine_came_by_the_token_and_that_stays_so() {
 }
 
 #[test]
-fn who_came_by_the_token_before_all_hubs_asked_is_told_by_the_codes() {
-    let mut hubs = Hubs::at(9);
-    hubs.make(7, 1).unwrap();
-    assert_eq!(hubs.join(1, 7), Ok(1));
-    hubs.run(register(2, Vec::new())).unwrap();
-    assert_eq!((hubs.known(1), hubs.known(2)), (("ann", false), ("bob", false)));
-    assert_eq!(hubs.name(2, "ann"), Err(RejectionCode::Level), "not all would do it");
+fn who_came_before_there_were_codes_has_come_by_the_token() {
+    let mut hubs = Hubs::at(level::FIRST);
+    hubs.run(register(1, Vec::new())).unwrap();
+    assert_eq!(hubs.known(1), ("bob", false));
+    assert_eq!(hubs.name(1, "ann"), Err(RejectionCode::Level), "not all would do it");
     hubs.raise(level::KNOWN);
-    assert_eq!((hubs.known(1), hubs.known(2)), (("ann", false), ("bob", true)));
+    assert_eq!(hubs.known(1), ("bob", true));
 }
 
 #[test]

@@ -152,11 +152,14 @@ fn where_there_are_as_many_peers_as_may_be_a_new_one_takes_the_place_of_who_will
 
 #[test]
 fn hubs_of_before_renew_nothing_and_give_nobodys_place_away() {
-    let mut hubs = Hubs::at(level::RENEWALS - 1);
+    let mut hubs =
+        Hubs { state: HubState::new(Bounds { peers_max: 2, ..Bounds::STANDARD }), commands: 0, now_ms: 1 };
+    for own in 1..=2 {
+        hubs.join(own).unwrap();
+    }
     assert_eq!(hubs.renew(None, Some(7)), Err(RejectionCode::Level));
     let trust = Body::TrustPeer(v1::TrustPeer { peer_id: 1, ..Default::default() });
     assert_eq!(hubs.run(trust), Err(RejectionCode::Level), "they would stop at it");
-    hubs.fill();
     hubs.leaves(1);
     hubs.minutes_pass(DAY_MINUTES + 1);
     assert_eq!(hubs.join(3), Err(RejectionCode::Full));
@@ -164,7 +167,7 @@ fn hubs_of_before_renew_nothing_and_give_nobodys_place_away() {
 
 #[test]
 fn the_released_levels_wait_only_30_days() {
-    let mut hubs = Hubs::at(level::SAFE_DEFAULTS - 1);
+    let mut hubs = Hubs::at(level::RELEASE_1_0);
     hubs.leaves(1);
     hubs.minutes_pass(30 * DAY_MINUTES + 1);
     assert_eq!(hubs.unwanted(1), Some(Unwanted::Expired));

@@ -34,8 +34,9 @@ fn is_taken(story: &mut Story, body: Body) -> bool {
 /// Returns a group that got the private messages 1 and 2 at this level, and was then upgraded.
 fn upgraded_from(level: u32) -> Story {
     let mut story = Story::with_a_forum(Bounds::default()).at_level(level);
-    assert!(is_taken(&mut story, store(1, "old")));
-    assert!(is_taken(&mut story, store(2, "old")));
+    for id in [1, 2] {
+        assert!(matches!(story.propose_at_any_level(store(id, "old")), Kind::Done(_)));
+    }
     story.at_newest_level()
 }
 
@@ -46,7 +47,7 @@ fn only_a_change_of_the_same_message_stops_a_rewrite() {
         message_ids: vec![1],
         expired_before_s: 0,
     });
-    for (level, has_fingerprints) in [(level::CIRCLE, true), (level::CERTIFICATES, false)] {
+    for (level, has_fingerprints) in [(level::RELEASE_0_3, true), (level::FIRST, false)] {
         for (case, meanwhile, new_row, expected) in [
             ("another message is edited", store(2, "new"), Some(row(1, "old")), true),
             ("it is edited", store(1, "new"), Some(row(1, "old")), false),
@@ -87,7 +88,7 @@ fn finish_forum(story: &mut Story) {
 #[test]
 fn a_volunteer_that_drops_an_unfinished_forum_needs_another_scrub() {
     for (is_closed, is_finished) in [(true, false), (false, false), (true, true), (false, true)] {
-        let mut story = upgraded_from(level::CIRCLE);
+        let mut story = upgraded_from(level::RELEASE_0_3);
         assert!(is_taken(&mut story, users_done()));
         if is_finished {
             finish_forum(&mut story);
@@ -108,10 +109,10 @@ fn a_volunteer_that_drops_an_unfinished_forum_needs_another_scrub() {
 
 #[test]
 fn a_scrub_from_before_the_last_rewrite_clears_no_volunteer() {
-    let mut released = Story::with_a_forum(Bounds::default()).at_level(level::CIRCLE);
+    let mut released = Story::with_a_forum(Bounds::default()).at_level(level::RELEASE_0_3);
     assert!(!is_taken(&mut released, users_done()));
 
-    let mut story = upgraded_from(level::CIRCLE);
+    let mut story = upgraded_from(level::RELEASE_0_3);
     assert!(story.state.has_old_plaintext());
     assert!(is_taken(&mut story, users_done()));
     let too_early = scrubbed(&story);

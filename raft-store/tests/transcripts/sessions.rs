@@ -238,20 +238,20 @@ fn an_answer_that_breaks_a_rule_is_refused_and_the_honest_one_after_it_wins() {
 
 #[test]
 fn the_upgrade_to_encryption_rounds_the_locations_of_sessions_and_changes_the_notices() {
-    let mut story = Story::with_a_forum(Bounds::STANDARD).at_level(level::ENCRYPTION - 1);
+    let mut story = Story::with_a_forum(Bounds::STANDARD).at_level(level::RELEASE_0_3);
     story.send(shout("message=a&lat=48.85837"));
     story.send(shout("message=b&lon=2.294481"));
     story.answer(answer(4));
     assert_eq!(story.state.session("abc").unwrap().latitude, "48.85837");
     assert!(story.state.exposure().new_messages);
 
-    let mut story = story.at_level(level::ENCRYPTION);
+    let mut story = story.at_level(level::RELEASE_0_4);
     assert_eq!(story.state.session("abc").unwrap().latitude, "48.9");
     assert!(story.state.exposure().new_messages, "without a trusted peer, images are still plain");
 
     story.answer(answer(5));
     assert_eq!(story.state.session("abc").unwrap().longitude, "2.3");
 
-    let exposure = story.at_level(level::SAFE_DEFAULTS).state.exposure();
+    let exposure = story.at_level(level::RELEASE_2_0).state.exposure();
     assert!(!exposure.new_messages && exposure.old_messages, "{exposure:?}");
 }

@@ -93,12 +93,12 @@ fn nothing_of_a_newer_level_is_taken_before_the_group_is_raised_to_it() {
     story.command("other bounds", id(), set(&[(FORUMS, 2)], false));
     assert!(story.state == before);
     let raise = |level| Body::RaiseLevel(v1::RaiseLevel { level });
-    story.command("raise it", id(), raise(2));
+    story.command("raise it", id(), raise(level::PREVIEW_1));
     story.command("as a leader that is behind would", id(), raise(1));
     story.command("other bounds", id(), set(&[(FORUMS, 2)], false));
     expect![[r#"
         > other bounds
-          refused: LEVEL held 2 current 1
+          refused: LEVEL held 13 current 1
         > raise it
           done
         > as a leader that is behind would
@@ -107,7 +107,7 @@ fn nothing_of_a_newer_level_is_taken_before_the_group_is_raised_to_it() {
           done
     "#]]
     .assert_eq(&story.told());
-    assert_eq!(story.state.level(), 2);
+    assert_eq!(story.state.level(), level::PREVIEW_1);
 }
 
 /// A hub of an older version must not pass over what it does not know, wherever it meets it.
@@ -197,8 +197,13 @@ fn a_receipt_lets_one_change_through() {
     };
     let raise = |level| Body::RaiseLevel(v1::RaiseLevel { level });
     let mut state = HubState::new(Bounds::default());
-    let steps =
-        [(raise(level::HEIRS), 0), (create(1), 0), (raise(level::PUSH), 0), (create(2), 1), (create(3), 1)];
+    let steps = [
+        (raise(level::RELEASE_0_2), 0),
+        (create(1), 0),
+        (raise(level::RELEASE_0_3), 0),
+        (create(2), 1),
+        (create(3), 1),
+    ];
     for (number, (body, sites)) in (1..).zip(steps) {
         crate::story::apply_nth(&mut state, number, number, body);
         assert_eq!(state.sites().all().len(), sites, "step {number}");
@@ -226,9 +231,9 @@ fn an_invitation_admits_one_device_and_no_banned_one() {
     let raise = |level| Body::RaiseLevel(v1::RaiseLevel { level });
     let mut state = HubState::new(Bounds::default());
     let steps = [
-        (raise(level::PUSH), [0, 0]),
+        (raise(level::RELEASE_0_2), [0, 0]),
         (change(vec![invitation(1)], vec![]), [0, 0]),
-        (raise(level::CIRCLE), [0, 0]),
+        (raise(level::RELEASE_0_3), [0, 0]),
         (change(vec![invitation(1), device(7, true)], vec![]), [1, 1]),
         (change(vec![device(7, false)], vec![invitation(1)]), [1, 1]),
         (change(vec![device(8, false)], vec![invitation(1)]), [0, 2]),

@@ -9,7 +9,7 @@ use loop_proto::{
     v1::{self, Endpoint, command::Body, outcome::Kind},
 };
 use loop_raft_store::machine::{
-    Applied, Bounds, Event, HubState, Invitation, apply_command, level, repeats, snapshot,
+    Applied, Bounds, Event, HubState, Invitation, apply_at_any_level, apply_command, level, repeats, snapshot,
 };
 use prost::Message;
 
@@ -194,7 +194,7 @@ impl Story {
         if let Some(lie) = answer.lie {
             lie(&mut executed);
         }
-        let task = task.filter(|_| self.state.level() >= level::REFUSALS);
+        let task = task.filter(|_| self.state.level() >= level::PREVIEW_1);
         let repeats = task.map_or_else(Vec::new, |(record, task)| repeats(record, task, &executed.facts));
         let body = Body::AnswerTask(v1::AnswerTask {
             task_id: answer.task,
@@ -381,13 +381,29 @@ impl Story {
         kind
     }
 
+    /// Applies a command that may come before its level, not told.
+    pub fn propose_at_any_level(&mut self, body: Body) -> Kind {
+        self.proposals += 1;
+        let applied = self.apply_by(apply_at_any_level, RequestId([self.proposals; 16]), body);
+        applied.outcome.kind.expect("every command has an outcome")
+    }
+
     fn apply(&mut self, request: RequestId, body: Body) -> Applied {
+        self.apply_by(apply_command, request, body)
+    }
+
+    fn apply_by(
+        &mut self,
+        apply: fn(&mut HubState, v1::Command) -> Applied,
+        request: RequestId,
+        body: Body,
+    ) -> Applied {
         let command = v1::Command {
             request_id: Bytes::copy_from_slice(&request.0),
             at_ms: self.now_ms,
             body: Some(body),
         };
-        let applied = apply_command(&mut self.state, command);
+        let applied = apply(&mut self.state, command);
         for event in &applied.events {
             if let Event::RecordAppended(record) = event {
                 self.copies.apply(record);

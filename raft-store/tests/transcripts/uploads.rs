@@ -88,7 +88,7 @@ fn a_picture_goes_after_an_hour_unless_a_message_names_it_and_then_with_the_last
 
 #[test]
 fn of_too_many_pictures_that_a_user_names_nowhere_the_oldest_makes_room() {
-    let mut story = Story::with_a_forum(Bounds::STANDARD).at_level(level::LASTING_UPLOADS - 1);
+    let mut story = Story::with_a_forum(Bounds::STANDARD).at_level(level::PREVIEW_1);
     for number in 1..=20 {
         upload(&mut story, number);
         story.later(1);
@@ -169,7 +169,7 @@ fn a_message_that_is_not_written_keeps_no_picture() {
 
 #[test]
 fn whoever_shares_more_than_their_part_loses_their_own_oldest_pictures_and_nobody_elses() {
-    let mut story = Story::with_a_forum(Bounds::STANDARD).at_level(level::LASTING_UPLOADS - 1);
+    let mut story = Story::with_a_forum(Bounds::STANDARD).at_level(level::PREVIEW_1);
     let mut share = |session: &str, number: u64| {
         let mut large = picture(number);
         large.session_id = session.into();
@@ -194,7 +194,7 @@ fn whoever_shares_more_than_their_part_loses_their_own_oldest_pictures_and_nobod
 
 #[test]
 fn another_peer_is_counted_on_for_a_picture_that_too_few_have() {
-    let mut story = Story::with_a_forum(Bounds::STANDARD).at_level(level::EVICTION);
+    let mut story = Story::with_a_forum(Bounds::STANDARD).at_level(level::RELEASE_0_3);
     upload(&mut story, 1);
     let mut hold = |hash: u8, peer_id, instead_of| {
         let path = UploadName { user: 414, number: 1 }.path(Variant::Small);
@@ -216,11 +216,9 @@ fn another_peer_is_counted_on_for_a_picture_that_too_few_have() {
 #[test]
 fn only_its_own_ciphertext_replaces_the_file_of_a_picture() {
     let name = UploadName { user: 414, number: 1 };
-    for (level, plain_hash, is_replaced) in [
-        (level::SAFE_DEFAULTS, 1, true),
-        (level::SAFE_DEFAULTS, 2, false),
-        (level::SAFE_DEFAULTS - 1, 1, false),
-    ] {
+    for (level, plain_hash, is_replaced) in
+        [(level::RELEASE_2_0, 1, true), (level::RELEASE_2_0, 2, false), (level::RELEASE_1_0, 1, false)]
+    {
         let mut story = Story::with_a_forum(Bounds::STANDARD).at_level(level);
         upload(&mut story, 1);
         let encrypted = Some(v1::UploadFile {

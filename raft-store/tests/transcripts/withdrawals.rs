@@ -52,7 +52,7 @@ fn a_job_withdraws_only_the_posts_that_it_deletes() {
     for (case, level, job, expected) in [
         ("an erasure", level::KNOWN, erasure(false), &["own", "elsewhere"][..]),
         ("the messages stay", level::KNOWN, erasure(true), &[]),
-        ("a released level", level::CIRCLE, erasure(false), &[]),
+        ("a released level", level::RELEASE_0_3, erasure(false), &[]),
         ("a bulk deletion", level::KNOWN, purge(ANN, u64::MAX), &["own"]),
         ("robots", level::KNOWN, purge(0, u64::MAX), &["robots"]),
         ("the post is newer", level::KNOWN, purge(ANN, 1), &[]),

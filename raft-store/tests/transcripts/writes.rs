@@ -210,7 +210,7 @@ fn time_never_falls_along_the_log() {
 
 #[test]
 fn one_tick_clears_the_lapsed_receipts_of_a_burst_from_its_level_on() {
-    for (level, left) in [(level::OUTBOX - 1, 12), (level::OUTBOX, 0)] {
+    for (level, left) in [(level::PREVIEW_2, 12), (level::RELEASE_0_2, 0)] {
         let mut story =
             Story::with_a_forum(Bounds { receipt_age_ms: 1000, ..Bounds::STANDARD }).at_level(level);
         for number in 0..20 {

@@ -144,7 +144,7 @@ async fn whisper_in_a_busy_forum(author: &Person, to: u64) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_group_takes_private_posts_only_once_it_has_its_key() -> Result<()> {
+async fn a_new_group_takes_private_posts_before_its_last_hub_has_started() -> Result<()> {
     let mut hubs = [Installation::hub()?, Installation::hub()?, Installation::hub()?];
     let address = |hub: &Installation, flag: &str| hub.flag(flag).unwrap().to_owned();
     let members: Vec<String> = (1..)
@@ -156,7 +156,7 @@ async fn a_new_group_takes_private_posts_only_once_it_has_its_key() -> Result<()
         "--join-token a-token-for-the-peers-of-this-test --group-secret 7f3c9a1e5b2d8046c1e7a95d3b60f284";
     let flags = |id: u32| format!("--node-id {id} --bootstrap --cluster {cluster} {secrets}");
 
-    // Two of three hubs have a leader, but it cannot know whether the third understands encryption.
+    // Two of three hubs are enough to raise the feature level, which brings the key.
     hubs[0].start(&flags(1))?;
     hubs[1].start(&flags(2))?;
     let path = hubs[0].data_dir().join("join-string");
@@ -169,10 +169,6 @@ async fn a_new_group_takes_private_posts_only_once_it_has_its_key() -> Result<()
     let ben = Person::new(&hubs[0].url, "Ben", 2)?;
     eventually("a public post", PATIENCE, || ann.write(FORUM, "hello")).await;
     let to_ann = ann.user().await?;
-    let refused = whisper(&ben, to_ann, "psst", 0).await?;
-    assert!(refused.status == 503 && refused.body.contains("all its hubs"), "{refused:?}");
-
-    hubs[2].start(&flags(3))?;
     eventually("sent", PATIENCE, || async { id_of(&whisper(&ben, to_ann, "psst", 0).await?) }).await;
     Ok(())
 }

@@ -68,7 +68,7 @@ struct Args {
 fn breakages() -> PossibleValuesParser {
     let one = |breakage: &Bug| PossibleValue::new(breakage.name()).help(breakage.about());
     let all = PossibleValue::new(ALL).help("Each in turn, until it is noticed.");
-    PossibleValuesParser::new(hunt::breakages().map(one).chain([all]))
+    PossibleValuesParser::new(Bug::ALL.iter().map(one).chain([all]))
 }
 
 const ALL: &str = "all";
@@ -249,7 +249,7 @@ fn hunt_all(args: &Args) -> Result<bool> {
     let (program, began) = (own_program()?, Stopwatch::start());
     let before = args.write.as_ref().and_then(|path| std::fs::read_to_string(path).ok());
     let before = hunt::read_list(&before.unwrap_or_default());
-    let mut left = hunt::breakages();
+    let mut left = Bug::ALL.iter();
     let looked_for = AtomicUsize::new(0);
     let mut results = runs::side_by_side(
         args.jobs,
@@ -258,7 +258,7 @@ fn hunt_all(args: &Args) -> Result<bool> {
             let listed = before.iter().find(|found| found.breakage == *breakage);
             let found = hunt::find(&program, *breakage, listed);
             let done = looked_for.fetch_add(1, Ordering::Relaxed) + 1;
-            show(&format!("{done} of {}: {}", hunt::breakages().count(), breakage.name()));
+            show(&format!("{done} of {}: {}", Bug::ALL.len(), breakage.name()));
             (*breakage, found)
         },
     );

@@ -187,7 +187,7 @@ impl World {
         secret_hash.extend((at as u64 + 1).to_be_bytes());
         let secret_hash = secret_hash.into();
         let body = if habit.name == ANCHOR {
-            self.apply(command::Body::RaiseLevel(v1::RaiseLevel { level: machine::level::ANCHORS }));
+            self.apply(command::Body::RaiseLevel(v1::RaiseLevel { level: machine::level::PREVIEW_2 }));
             command::Body::RegisterAnchor(v1::RegisterAnchor { hub_id: at as u64 + 1, secret_hash })
         } else {
             // Everybody is somebody else; labels of owners are the plan's own tests' affair.

@@ -17,7 +17,7 @@ fn listed() -> Vec<Found> {
 #[test]
 fn every_bug_is_in_the_list() {
     let listed: Vec<Bug> = listed().into_iter().map(|found| found.breakage).collect();
-    let all: Vec<Bug> = hunt::breakages().copied().collect();
+    let all: Vec<Bug> = Bug::ALL.to_vec();
     assert_eq!(listed, all, "`make breakages` writes sim-tests/sim/breakages.md anew");
 }
 

@@ -7,15 +7,13 @@ use loop_hub_gateway::{AccessRefusal, write::Write};
 use loop_proto::{
     ids::{ForumKey, HubTime},
     sites::Scope,
-    v1::Endpoint,
 };
 use loop_raft_store::machine::{Exclusion, HubState, Principal, sites::SiteRole};
 
 /// The facts by which a read or a write is routed.
 pub(crate) struct Route<'a> {
-    pub endpoint: Endpoint,
-    /// The key of the client's session. Routing replaces it for a guest who has resumed a conversation.
-    pub session_id: &'a mut String,
+    /// The key of the client's session, or of the one that it has resumed.
+    pub session_id: &'a str,
     pub has_weak_session: bool,
     pub forum: ForumKey,
     /// The site whose id begins the forum's name.
@@ -26,16 +24,7 @@ pub(crate) struct Route<'a> {
 
 /// Refuses what only the name of a call's forum, or the site that it states, can tell.
 pub(crate) fn check_route(state: &HubState, route: &Route<'_>, now: HubTime) -> Result<(), AccessRefusal> {
-    use Endpoint::{ChatPage, ClearPass, ClearPassPhone, Confirm, LoggedStatus, Logout, Session};
-    // These have no messages. The page must load to say that it is closed, and its owner must be able to log in.
-    if matches!(
-        route.endpoint,
-        ChatPage | ClearPass | ClearPassPhone | Confirm | LoggedStatus | Logout | Session
-    ) {
-        return Ok(());
-    }
-    let Route { forum: key, named_site: named, .. } = *route;
-    let session_id = route.session_id.as_str();
+    let Route { session_id, forum: key, named_site: named, .. } = *route;
     let sites = state.sites();
     let joined = sites.of_forum(key);
     let site = joined.or_else(|| named.filter(|site| sites.site(*site).is_some()));

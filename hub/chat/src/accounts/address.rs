@@ -8,7 +8,7 @@ use loop_proto::{
     v1::{self, MailKind, command::Body},
 };
 use loop_raft_store::machine::{
-    Account, HubState, level,
+    Account, HubState,
     sites::{Entry, Kind, Value},
 };
 use tokio::time::Instant;
@@ -39,9 +39,6 @@ impl Accounts {
         deadline: Instant,
     ) -> Result<v1::SiteReply, SiteError> {
         self.log.fresh(deadline).await.map_err(CallError::from)?;
-        if self.log.read(HubState::level) < level::INVITATIONS {
-            return Err(CallError::Upgrading.into());
-        }
         let account =
             self.log.read(|state| state.accounts().get(&state.session(&visitor.session_id)?.email).cloned());
         let account = account

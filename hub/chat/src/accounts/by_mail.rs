@@ -3,18 +3,18 @@
 //! Whether an address has an account is told to nobody but whoever reads its mail.
 
 use futures::future::BoxFuture;
-use loop_atomjump::{Answer, normalize, options, words_of};
+use loop_atomjump::normalize;
 use loop_hub_consensus::log::ProposeError;
-use loop_hub_gateway::{CallError, ClientCall, FollowedLink, LinkKind, LinkOutcome};
+use loop_hub_gateway::{AccountReply, CallError, FollowedLink, LinkKind, LinkOutcome};
 use loop_proto::{
     ids::{EmailKey, ForumId},
     overload::Resource,
-    v1::{self, Endpoint, MailKind, RejectionCode, command::Body},
+    v1::{self, MailKind, RejectionCode, command::Body},
 };
 use loop_raft_store::machine::Account;
 use tokio::time::Instant;
 
-use super::{refused::Refused, service::Accounts, tries::Target};
+use super::{refused::Refused, service::Accounts, tries::Target, visit::Visit};
 use crate::links::{Allows, Links, Shown};
 
 impl Accounts {
@@ -28,28 +28,29 @@ impl Accounts {
         self.links().into_iter().flat_map(Links::public_keys).map(<[u8]>::to_vec).collect()
     }
 
-    /// Answers `clear-pass.php` and its other form: somebody has forgotten a password. Of whoever is logged in the address is known.
-    pub async fn forgotten(&self, call: &ClientCall, deadline: Instant) -> Result<Answer, CallError> {
-        let words = words_of(&call.request, &call.params);
-        let answer = |text: &str| match call.request.endpoint() {
-            Endpoint::ClearPass => Answer::html(text.to_owned()),
-            _ => options::say(text),
-        };
-        self.log.fresh(deadline).await?;
-        let typed = call.params.text("email").filter(|typed| !typed.trim().is_empty());
+    /// Mails a link to a new password to the address that was `typed`, or else to that of whoever is logged in.
+    pub(super) async fn reset_password(
+        &self,
+        visit: &Visit,
+        typed: Option<String>,
+    ) -> Result<AccountReply, CallError> {
+        if !self.sends_mail() {
+            return Ok(AccountReply::NoMail);
+        }
+        self.log.fresh(visit.deadline).await?;
         let address = match typed {
             Some(typed) => normalize::address(&typed),
             None => self.log.read(|state| {
-                let session = state.session(&call.request.session_id)?;
+                let session = state.session(&visit.session_id)?;
                 Some(session.email.clone()).filter(|address| !address.is_empty())
             }),
         };
-        let Some(address) = address else { return Ok(answer(words.say("enter-email"))) };
-        self.tries.spend(Target::Mails, call.from).map_err(CallError::TooManyTries)?;
+        let Some(address) = address else { return Ok(AccountReply::NoAddress) };
+        self.tries.spend(Target::Mails, visit.from).map_err(CallError::TooManyTries)?;
         if self.log.read(|state| state.accounts().get(&address).is_some()) {
-            self.ask_mail(&address, MailKind::Password, words.say("code")).await;
+            self.ask_mail(&address, MailKind::Password, visit.language).await;
         }
-        Ok(answer(words.say("check-email")))
+        Ok(AccountReply::MailRequested)
     }
 
     /// Has a mail sent to whoever has the account of this address. Nobody waits for it, so that no answer depends on it.

@@ -88,7 +88,7 @@ impl Accounts {
         let user =
             user.ok_or_else(|| SiteError::Unauthenticated("this needs an account: log in first".to_owned()))?;
         let is_owner = self.log.read(|state| is_owner(state, user, name));
-        if !is_owner && self.log.read(HubState::level) < level::SAFE_DEFAULTS {
+        if !is_owner && self.log.read(HubState::level) < level::RELEASE_2_0 {
             return Err(CallError::Upgrading.into());
         }
 

@@ -1,7 +1,7 @@
 //! Tells programs who they are.
 
 use loop_atomjump::display_name;
-use loop_hub_gateway::{CallError, ClientCall};
+use loop_hub_gateway::{Asker, CallError};
 use loop_proto::{sites::Scope, v1};
 use loop_raft_store::machine::HubState;
 use tokio::time::Instant;
@@ -10,18 +10,18 @@ use super::service::Accounts;
 use crate::{access::Resumed, sites::resumed_search};
 
 impl Accounts {
-    /// Returns whether a call's session is this user's in the call's forum. Without a forum, a guest that it has resumed anywhere counts.
+    /// Returns whether the asker's session is this user's in the asker's forum. Without a forum, a guest that it has resumed anywhere counts.
     ///
     /// The usual answer costs one look at the state. `pay` is called before anything more is done.
     pub async fn is_user(
         &self,
-        call: &ClientCall,
+        asker: &Asker,
         user: u32,
         pay: impl FnOnce() -> Result<(), CallError>,
         deadline: Instant,
     ) -> Result<bool, CallError> {
-        let own = call.request.session_id.as_str();
-        let site = call.forum_name().and_then(Scope::of_prefix);
+        let own = asker.client.session_id.as_str();
+        let site = asker.forum_name().and_then(Scope::of_prefix);
         let is_so = |state: &HubState| {
             let resumed = site.and_then(|site| Resumed::of(state, site, own));
             resumed.map(|resumed| resumed.user).or_else(|| state.user_of(own)) == Some(user)
@@ -36,7 +36,7 @@ impl Accounts {
         if self.log.read(is_so) {
             return Ok(true);
         }
-        if call.forum.is_some() {
+        if asker.forum.is_some() {
             return Ok(false);
         }
         let resumed = resumed_search::in_all_sites(&self.log, own).await;

@@ -1,18 +1,20 @@
-//! Answers AtomJump's options form.
+//! Serves the requests about accounts: logins, logouts, subscriptions, and the options of a forum.
 
 use std::{collections::BTreeSet, sync::Arc};
 
 use futures::future::BoxFuture;
 use loop_atomjump::{
-    Answer, PASSWORD_BYTES_MAX, Role, fake_ip, new_rows, normalize,
+    PASSWORD_BYTES_MAX, Role, fake_ip, new_rows, normalize,
     options::{self, Asked, ForumPassword, Options, Outcome, Standing},
 };
 use loop_hub_consensus::log::{AgreedLog, Change, ProposeError};
-use loop_hub_gateway::{AccessRefusal, CallError, ClientCall, Identified, chat_admin::Audience};
+use loop_hub_gateway::{
+    AccessRefusal, AccountAction, AccountReply, AccountRequest, CallError, Identified, chat_admin::Audience,
+};
 use loop_net::{io::Io, live::Live};
 use loop_proto::{
     ids::{EmailKey, ForumId},
-    v1::{self, Endpoint, RejectionCode, command::Body},
+    v1::{self, RejectionCode, command::Body},
 };
 use loop_raft_store::{
     log_store::Sink,
@@ -37,6 +39,7 @@ use crate::{
 
 /// How often a log-in is tried anew whose account has changed in this moment.
 const LOG_INS_MAX: usize = 3;
+const FAILURE: AccountReply = AccountReply::Outcome(Outcome::Failure);
 
 /// Serves what people say of themselves, and what owners say of their forums.
 pub struct Accounts {
@@ -65,107 +68,73 @@ impl Accounts {
         self.settings.mail.as_ref().map(|mail| &*mail.links)
     }
 
-    /// Serves a call, at the latest at `deadline`. `next` is the key under which its session goes on when it gains rights.
-    /// `own` is the key of the browser's own session, for which routing may have put a resumed one into the call.
-    pub fn answer(
+    /// Serves a request that has been routed. `own` is the key of the client's own session, which routing may have replaced.
+    pub fn serve(
         &self,
-        call: ClientCall,
+        request: AccountRequest,
         own: String,
-        next: String,
         deadline: Instant,
     ) -> BoxFuture<'_, Identified> {
         Box::pin(async move {
-            let mut visit = Visit::of(&call, next, deadline);
-            let answer = self.answer_visit(&call, &own, &mut visit).await;
-            Identified { answer, goes_on_as_next: visit.has_gone_on }
+            let mut visit = Visit::of(&request, deadline);
+            let reply = self.serve_visit(request, &own, &mut visit).await;
+            Identified { reply, goes_on_as_next: visit.has_gone_on }
         })
     }
 
-    /// The same for a program that logs in or gives a forum's password, which needs none of AtomJump's words.
-    pub fn identify(
+    async fn serve_visit(
         &self,
-        call: ClientCall,
-        next: String,
-        deadline: Instant,
-    ) -> BoxFuture<'_, Identified<Outcome>> {
-        Box::pin(async move {
-            let mut visit = Visit::of(&call, next, deadline);
-            let answer = self.identify_visit(&call, &mut visit).await;
-            Identified { answer, goes_on_as_next: visit.has_gone_on }
-        })
-    }
-
-    async fn identify_visit(&self, call: &ClientCall, visit: &mut Visit) -> Result<Outcome, CallError> {
-        self.arrive(call, visit).await?;
-        match Asked::read(&call.params) {
-            Asked::Options(options) if !visit.session_id.is_empty() => self.options(visit, &options).await,
-            _ => Ok(Outcome::Failure),
-        }
-    }
-
-    /// Finds out where it is, by what is agreed now.
-    async fn arrive(&self, call: &ClientCall, visit: &mut Visit) -> Result<(), CallError> {
-        self.log.fresh(visit.deadline).await?;
-        let is_guest_of_desk =
-            || self.log.read(|state| weak_sessions::is_guest_of_desk(state, &visit.session_id));
-        if call.has_weak_session() && call.request.endpoint() == Endpoint::Confirm && is_guest_of_desk() {
-            return Err(AccessRefusal::WeakSession.into());
-        }
-        if self.log.read(HubState::level) < level::NEXT_SESSIONS {
-            visit.next = None;
-        }
-        visit.forum = call.forum.and_then(|key| self.log.read(|state| state.forum_by_key(key)));
-        Ok(())
-    }
-
-    async fn answer_visit(
-        &self,
-        call: &ClientCall,
+        request: AccountRequest,
         own: &str,
         visit: &mut Visit,
-    ) -> Result<Answer, CallError> {
-        self.arrive(call, visit).await?;
-        if call.request.endpoint() == Endpoint::Logout
-            && let Some(key) = call.params.text("key")
-        {
-            return self.log_out_by_key(&key).await;
+    ) -> Result<AccountReply, CallError> {
+        let AccountRequest { asker, action, .. } = request;
+        // A new password needs no forum, and a hub without mail says so even while it is cut off.
+        if !matches!(action, AccountAction::ResetPassword(_)) {
+            self.log.fresh(visit.deadline).await?;
+            visit.forum = asker.forum_key().and_then(|key| self.log.read(|state| state.forum_by_key(key)));
         }
-        if visit.session_id.is_empty() {
-            return Ok(Outcome::Failure.answer());
-        }
-        match call.request.endpoint() {
-            Endpoint::Logout => {
+        let is_weak_guest_of_desk = || {
+            asker.client.has_weak_session()
+                && self.log.read(|state| weak_sessions::is_guest_of_desk(state, &visit.session_id))
+        };
+
+        match action {
+            AccountAction::ResetPassword(typed) => self.reset_password(visit, typed).await,
+            AccountAction::LogOutByKey(key) => self.log_out_by_key(&key).await,
+            _ if visit.session_id.is_empty() => Ok(FAILURE),
+            AccountAction::LogOut => {
                 succession::log_out(&self.log, &visit.session_id).await?;
-                Ok(Answer::empty())
+                Ok(AccountReply::LoggedOut)
             }
-            Endpoint::Session => {
+            AccountAction::Standing => {
                 let mut standing = self.standing(visit).await?;
                 self.log.read(|state| {
                     standing.has_ended = logouts::has_ended(state, &visit.session_id);
                     let key = standing.user.and_then(|_| logout_keys::make(state, own));
                     standing.logout_key = key.unwrap_or_default();
                 });
-                Ok(standing.answer())
+                Ok(AccountReply::Standing(Box::new(standing)))
             }
-            _ => match Asked::read(&call.params) {
+            AccountAction::Options(..) if is_weak_guest_of_desk() => Err(AccessRefusal::WeakSession.into()),
+            AccountAction::Options(asked, _) => match asked {
                 Asked::Usercode => self.usercode(visit).await,
                 Asked::Subscribe(password) => self.subscribe(visit, &password).await,
                 Asked::Unsubscribe => self.unsubscribe(visit).await,
-                Asked::Options(options) => Ok(self.options(visit, &options).await?.answer_to(&options)),
+                Asked::Options(options) => self.options(visit, &options).await.map(AccountReply::Outcome),
             },
         }
     }
 
     /// Ends the session that a logout key names. It succeeds also if that session has ended already.
-    async fn log_out_by_key(&self, key: &str) -> Result<Answer, CallError> {
+    async fn log_out_by_key(&self, key: &str) -> Result<AccountReply, CallError> {
         let Some(named) = self.log.read(|state| logout_keys::read(state, key)) else {
-            let why = "this is no logout key of this server: the route `session` gives one";
-            return Ok(Answer { status: 400, ..options::say(why) });
+            return Ok(AccountReply::UnknownKey);
         };
         if !self.log.read(|state| named.is_reused(state)) {
             succession::log_out(&self.log, named.session_id).await?;
         }
-        Ok(Answer::empty())
+        Ok(AccountReply::LoggedOut)
     }
 
     /// A password that nobody knows yet, and what it is compared with.
@@ -287,7 +256,7 @@ impl Accounts {
     async fn rename(&self, visit: &Visit, email: String, name: &str) -> Result<(), Refused> {
         let known = self.log.read(|state| {
             let account = state.accounts().get(&email).filter(|account| account.name != name);
-            account.filter(|_| state.level() >= level::ACCOUNT_NAMES).map(|account| account.password.clone())
+            account.map(|account| account.password.clone())
         });
         if let (Some(password), false) = (known, name.is_empty()) {
             let (session_id, name) = (visit.session_id.clone(), name.to_owned());
@@ -318,19 +287,19 @@ impl Accounts {
             }
         };
         let Some(password) = password else { return Ok(Outcome::IncorrectPassword) };
-        let all_know = |since| self.log.read(HubState::level) >= since;
         // Whoever has an account already is called as it is.
-        let name = Some(&options.name).filter(|_| opens && all_know(level::ACCOUNT_NAMES));
+        let name = Some(&options.name).filter(|_| opens);
         let log_in = v1::LogIn {
             session_id: visit.session_id.clone(),
             email: address.to_owned(),
             password,
             opens,
-            inherits: visit.guest == GuestFate::TakeAlong && all_know(level::SAFE_DEFAULTS),
+            inherits: visit.guest == GuestFate::TakeAlong
+                && self.log.read(HubState::level) >= level::RELEASE_2_0,
             next_session_id: visit.next.clone().unwrap_or_default(),
-            forum_id: visit.forum.filter(|_| all_know(level::FIRST_AUTHORS)).map_or(0, ForumId::get),
+            forum_id: visit.forum.map_or(0, ForumId::get),
             name: name.cloned().unwrap_or_default(),
-            language: if all_know(level::CONVERSATIONS) { visit.language.into() } else { String::new() },
+            language: visit.language.into(),
         };
         // The login ends the guest's session, so their conversations go first, unless the account is yet to be made.
         let guests = self.part_from_guests(visit).await?;
@@ -369,9 +338,6 @@ impl Accounts {
         compared: String,
     ) -> Result<Option<String>, Refused> {
         let Some(password) = self.passwords.hash_for_account(password).await? else { return Ok(None) };
-        // Not before all hubs know of it: an older leader would let it into the log, where newer hubs refuse it.
-        let is_looked_at = self.log.read(|state| state.level() >= level::PASSWORD_ROUNDS);
-        let compared = if is_looked_at { compared } else { String::new() };
         let change = v1::SetPassword { email: address.to_owned(), password: password.clone(), compared };
         self.propose(Body::SetPassword(change), visit.deadline).await?;
         Ok(Some(password))
@@ -496,10 +462,10 @@ impl Accounts {
     }
 
     /// Only for oneself, and for whom [`loop_atomjump::Session::may_subscribe`] says.
-    async fn subscribe(&self, visit: &mut Visit, password: &str) -> Result<Answer, CallError> {
+    async fn subscribe(&self, visit: &mut Visit, password: &str) -> Result<AccountReply, CallError> {
         if !password.is_empty() {
             if !self.open_forum(visit, password).await? {
-                return Ok(Outcome::Failure.answer());
+                return Ok(FAILURE);
             }
             self.log.fresh(visit.deadline).await?;
         }
@@ -510,7 +476,7 @@ impl Accounts {
         }
         if !standing.is_subscriber {
             let (Some(forum), Some(user), true) = (visit.forum, standing.user, standing.may_subscribe) else {
-                return Ok(Outcome::Failure.answer());
+                return Ok(FAILURE);
             };
             let held = self.windows.read(Some(forum), visit.deadline, |view| {
                 let has_room = view.window.is_none_or(|window| window.has_room_for(user));
@@ -520,7 +486,7 @@ impl Accounts {
             let (has_room, has_group) = held.await?;
             self.windows.require_confirmed_subscribers(forum)?;
             if !has_room || !self.log.read(HubState::has_room_for_subscriber) {
-                return Ok(Outcome::Failure.answer());
+                return Ok(FAILURE);
             }
             // Visitors write to the group: they know nobody by name.
             self.change_subscription(visit, forum, true, !has_group).await?;
@@ -530,10 +496,10 @@ impl Accounts {
                 self.ask_mail(&standing.email, v1::MailKind::Address, visit.language).await;
             }
         }
-        self.subscribers(visit).await.map(|subscribers| options::say(&subscribers.join(",")))
+        self.subscribers(visit).await.map(AccountReply::Subscribers)
     }
 
-    async fn unsubscribe(&self, visit: &Visit) -> Result<Answer, CallError> {
+    async fn unsubscribe(&self, visit: &Visit) -> Result<AccountReply, CallError> {
         if let Some(forum) = visit.forum {
             if self.standing(visit).await?.is_subscriber {
                 self.change_subscription(visit, forum, false, false).await?;
@@ -541,7 +507,7 @@ impl Accounts {
                 self.windows.require_confirmed_subscribers(forum)?;
             }
         }
-        Ok(options::say(""))
+        Ok(AccountReply::Subscribers(Vec::new()))
     }
 
     async fn change_subscription(
@@ -560,10 +526,10 @@ impl Accounts {
         Ok(())
     }
 
-    async fn usercode(&self, visit: &Visit) -> Result<Answer, CallError> {
+    async fn usercode(&self, visit: &Visit) -> Result<AccountReply, CallError> {
         let user = self.log.read(|state| state.session(&visit.session_id).map(|session| session.user_id));
         let this_user = options::machine_user(&fake_ip(visit.session_id.as_bytes()), user);
-        Ok(options::usercode(&this_user, &self.subscribers(visit).await?))
+        Ok(AccountReply::Usercode(this_user, self.subscribers(visit).await?))
     }
 
     /// Who subscribes, as whispers name them, if one subscribes oneself or owns the forum. Where the others are is not told.

@@ -2,19 +2,15 @@
 
 use std::net::IpAddr;
 
-use loop_atomjump::words_of;
-use loop_hub_gateway::ClientCall;
+use loop_hub_gateway::{AccountAction, AccountRequest, Client, GuestChoice};
 use loop_proto::{ids::ForumId, sites::Scope};
 use tokio::time::Instant;
-
-/// The value of `leave_guest` from a page that is no chat, and does not ask who the guest was.
-const UNASKED: &[u8] = b"unasked";
 
 /// One call of a browser or program that says who it is, or what is to become of its forum.
 pub(super) struct Visit {
     /// The session's key.
     pub session_id: String,
-    /// The key under which it goes on when it gains rights. `None`: it does already, or not all hubs know of such a thing.
+    /// The key under which it goes on when it gains rights. `None`: it does already, or it gains none.
     pub next: Option<String>,
     /// Whether it has.
     pub has_gone_on: bool,
@@ -44,11 +40,11 @@ pub(super) enum GuestFate {
 }
 
 impl GuestFate {
-    fn of(call: &ClientCall) -> Self {
-        match call.params.non_empty("leave_guest") {
-            Some(UNASKED) => Self::Unproven,
-            Some(value) if value != b"0" && value != b"false" => Self::Leave,
-            _ if call.has_weak_session() => Self::Unproven,
+    fn of(choice: GuestChoice, client: &Client) -> Self {
+        match choice {
+            GuestChoice::Unasked => Self::Unproven,
+            GuestChoice::Other => Self::Leave,
+            _ if client.has_weak_session() => Self::Unproven,
             _ => Self::TakeAlong,
         }
     }
@@ -63,9 +59,11 @@ pub(super) enum Desks {
 }
 
 impl Desks {
-    fn of(call: &ClientCall) -> Self {
-        match (call.params.non_empty("leave_guest"), call.forum_name()) {
-            (Some(UNASKED), name) | (None, name @ Some(_)) => Self::Only(name.and_then(Scope::of_prefix)),
+    fn of(choice: GuestChoice, forum_name: Option<&[u8]>) -> Self {
+        match (choice, forum_name) {
+            (GuestChoice::Unasked, name) | (GuestChoice::Unstated, name @ Some(_)) => {
+                Self::Only(name.and_then(Scope::of_prefix))
+            }
             _ => Self::All,
         }
     }
@@ -79,20 +77,22 @@ impl Desks {
 }
 
 impl Visit {
-    /// That of a call, in no forum yet.
-    pub fn of(call: &ClientCall, next: String, deadline: Instant) -> Self {
-        let (session_id, from) = (call.request.session_id.clone(), call.from);
-        let language = words_of(&call.request, &call.params).code();
-        let desks = Desks::of(call);
+    /// Begins the visit of a request. Its forum is not looked up yet.
+    pub fn of(request: &AccountRequest, deadline: Instant) -> Self {
+        let client = &request.asker.client;
+        let choice = match request.action {
+            AccountAction::Options(_, choice) => choice,
+            _ => GuestChoice::Unstated,
+        };
         Self {
-            session_id,
-            next: Some(next),
+            session_id: client.session_id.clone(),
+            next: Some(request.next_session_id.clone()),
             has_gone_on: false,
-            from,
-            language,
+            from: client.address,
+            language: request.language.code(),
             forum: None,
-            guest: GuestFate::of(call),
-            desks,
+            guest: GuestFate::of(choice, client),
+            desks: Desks::of(choice, request.asker.forum_name()),
             deadline,
         }
     }

@@ -6,7 +6,7 @@ use loop_proto::{
     ids::ForumId,
     v1::{self, ForumAccess, command::Body, fact::Kind},
 };
-use loop_raft_store::machine::{Forum, HubState, level};
+use loop_raft_store::machine::{Forum, HubState};
 use tokio::time::Instant;
 
 use super::{refused::Refused, service::Accounts};
@@ -63,10 +63,9 @@ fn are_same(one: v1::ForumStored, other: v1::ForumStored) -> bool {
     one == other
 }
 
-/// The forum's newest record, with which the log compares; 0 where not all hubs do yet.
+/// The forum's newest record, with which the log compares.
 fn compared_record(state: &HubState, forum: ForumId) -> u64 {
-    let compares = state.level() >= level::COMPARED_ROWS;
-    state.forum(forum).filter(|_| compares).map_or(0, |forum| forum.newest_record)
+    state.forum(forum).map_or(0, |forum| forum.newest_record)
 }
 
 /// The row that lets only the forum's owner and subscribers write, or everybody; `None`: the log says so already. `row` is what one peer says, and

@@ -8,7 +8,7 @@ use std::{
 };
 
 use loop_atomjump::{People, name_with_mark};
-use loop_hub_gateway::{CallError, ClientCall};
+use loop_hub_gateway::{Asker, CallError};
 use loop_proto::{
     ids::{ForumId, ForumKey},
     v1,
@@ -32,8 +32,8 @@ pub(crate) struct Origin {
 }
 
 impl Origin {
-    pub const fn of(call: &ClientCall, deadline: Instant) -> Self {
-        Self { forum: call.forum, client: call.from, deadline }
+    pub fn of(asker: &Asker, deadline: Instant) -> Self {
+        Self { forum: asker.forum_key(), client: asker.client.address, deadline }
     }
 }
 

@@ -14,7 +14,7 @@ use loop_atomjump::{
     Answer, Call, ReadView, Session,
     download::{self, CSV, Cells, Download, Format, XLSX},
 };
-use loop_hub_gateway::{AccessRefusal, CallError, ClientCall, Downloaded};
+use loop_hub_gateway::{AccessRefusal, Asker, CallError, Downloaded, Script};
 use loop_proto::ids::ForumId;
 use tokio::time::{Instant, sleep};
 
@@ -22,7 +22,7 @@ use super::{
     descriptions::Origin,
     download_files,
     limits::Limits,
-    parts::{Calls, decoded},
+    parts::Calls,
     read::{Entered, marked_incomplete},
     spreadsheet,
 };
@@ -48,7 +48,7 @@ enum Beginning {
 struct Transfer {
     calls: Arc<Calls>,
     limits: Arc<Limits>,
-    call: ClientCall,
+    asker: Asker,
     asked: Call,
     forum: Option<ForumId>,
     /// The time for each batch.
@@ -59,25 +59,26 @@ impl Calls {
     /// Begins a download by `deadline`. Each further batch of a file may take the time `within`, and is paid for in `limits`.
     pub fn download(
         self: Arc<Self>,
-        mut call: ClientCall,
+        asker: Asker,
+        script: Script,
         limits: Arc<Limits>,
         within: Duration,
         deadline: Instant,
     ) -> BoxFuture<'static, Result<Downloaded, CallError>> {
         Box::pin(async move {
-            let _turn = self.downloads.begin(call.from).ok_or(CROWDED)?;
-            let mut asked = decoded(&mut call);
+            let _turn = self.downloads.begin(asker.client.address).ok_or(CROWDED)?;
+            let mut asked = script.into_call(&asker.client);
             let format = match Format::of(&asked) {
                 Ok(format) => format,
                 Err(refusal) => return Ok(Downloaded::Whole(refusal)),
             };
             self.log.fresh(deadline).await?;
-            let forum = self.forum_of(&call);
+            let forum = self.reads_in(&asker);
             let was_closed = |forum| self.log.read(|state| state.was_closed(forum));
-            let beginning = match self.begin_download(&call, &mut asked, format, forum, deadline).await {
+            let beginning = match self.begin_download(&asker, &mut asked, format, forum, deadline).await {
                 // In this moment: there is nothing in it any more.
                 Err(_) if forum.is_some_and(was_closed) => {
-                    self.begin_download(&call, &mut asked, format, None, deadline).await?
+                    self.begin_download(&asker, &mut asked, format, None, deadline).await?
                 }
                 beginning => beginning?,
             };
@@ -86,7 +87,7 @@ impl Calls {
                 Beginning::File(first, next) => (first, next),
             };
 
-            let transfer = Transfer { calls: self, limits, call, asked, forum, within };
+            let transfer = Transfer { calls: self, limits, asker, asked, forum, within };
             let later = stream::try_unfold((transfer, next), |(transfer, next)| async move {
                 let Some(after) = next else { return Ok(None) };
                 let (batch, next) = transfer.batch_above(after).await?;
@@ -107,16 +108,17 @@ impl Calls {
 
     async fn begin_download(
         &self,
-        call: &ClientCall,
+        asker: &Asker,
         asked: &mut Call,
         format: Format,
         forum: Option<ForumId>,
         deadline: Instant,
     ) -> Result<Beginning, CallError> {
-        self.reads_in(asked, forum);
+        asked.set_place(forum, self.log.now());
         let asked = &*asked;
         let delay_s = self.settings.feed_delay.as_secs();
-        let (session_id, from) = (&call.request.session_id, call.from);
+        let session_id = &asker.client.session_id;
+        let from = asker.client.address;
         let refusal = |session: Session<'_>, view: &HubView<'_>| {
             Ok::<_, Missing>(download::refusal(session, view.forum()))
         };
@@ -132,7 +134,7 @@ impl Calls {
                 .map(Beginning::Whole);
         }
 
-        let (batch, filled) = self.batch(call, asked, forum, None, deadline).await?;
+        let (batch, filled) = self.batch(asker, asked, forum, None, deadline).await?;
         match filled {
             // The other formats cannot say that they lack messages, so they are refused.
             Err(error) if error == DAMAGED && format == Format::Json => {
@@ -162,7 +164,7 @@ impl Calls {
     /// Fetches the batch above an id, or else the first one. The inner result says whether it has all that it should.
     async fn batch<'a>(
         &self,
-        call: &ClientCall,
+        asker: &Asker,
         asked: &'a Call,
         forum: Option<ForumId>,
         above: Option<u32>,
@@ -171,14 +173,16 @@ impl Calls {
         let begin = |session: Session<'_>, view: &HubView<'_>| {
             Ok::<_, Missing>(Download::begin(asked, session, view, self.settings.feed_delay.as_secs()))
         };
-        let entered = self.enter(&call.request.session_id, call.from, forum, 0, deadline, begin).await?;
+        let entered =
+            self.enter(&asker.client.session_id, asker.client.address, forum, 0, deadline, begin).await?;
         let Entered { found: mut batch, grant, .. } = entered.ok_or(AccessRefusal::ShutOut)?;
         if let Some(after) = above {
             batch = batch.above(after);
         }
         let filled = match grant {
             Some(grant) => {
-                let walk = Walk::up(&self.windows, grant, batch.after()).for_client(call.from, deadline);
+                let walk =
+                    Walk::up(&self.windows, grant, batch.after()).for_client(asker.client.address, deadline);
                 fill(&mut batch, walk).await
             }
             // The forum was closed while its file was being sent.
@@ -186,7 +190,7 @@ impl Calls {
             None => Ok(()),
         };
         let rows: Vec<_> = batch.rows().cloned().collect();
-        batch.take_names(&self.describe(Origin::of(call, deadline), &rows).await?);
+        batch.take_names(&self.describe(Origin::of(asker, deadline), &rows).await?);
         Ok((batch, filled))
     }
 }
@@ -196,12 +200,12 @@ impl Transfer {
     ///
     /// Each batch costs as much as a download, and takes a turn only while it is fetched. So a slow client keeps nobody else waiting.
     async fn batch_above(&self, after: u32) -> Result<(Vec<Cells>, Option<u32>), CallError> {
-        while let Err(refusal) = self.limits.read_of_peers(&self.call) {
+        while let Err(refusal) = self.limits.read_of_peers(&self.asker) {
             sleep(Duration::from_secs(refusal.retry_after_s().max(1))).await;
         }
         let waits_until = Instant::now() + self.within;
         let _turn = loop {
-            match self.calls.downloads.begin(self.call.from) {
+            match self.calls.downloads.begin(self.asker.client.address) {
                 Some(turn) => break turn,
                 None if Instant::now() >= waits_until => return Err(CROWDED),
                 None => sleep(TURN_CHECK).await,
@@ -210,7 +214,7 @@ impl Transfer {
 
         let deadline = Instant::now() + self.within;
         let (batch, filled) =
-            self.calls.batch(&self.call, &self.asked, self.forum, Some(after), deadline).await?;
+            self.calls.batch(&self.asker, &self.asked, self.forum, Some(after), deadline).await?;
         filled.map(|()| (batch.cells().collect(), batch.next_batch()))
     }
 }

@@ -6,7 +6,7 @@ use std::{cmp::Reverse, net::IpAddr, time::Duration};
 
 use loop_atomjump::records;
 use loop_hub_gateway::{
-    CallError, ClientCall, SiteVisitor,
+    AccountAction, AccountRequest, Asker, CallError, Query, Read, ScriptOutput, SiteVisitor, Span,
     chat_admin::{HeldBack, Who},
     write::{self, Write},
 };
@@ -16,6 +16,7 @@ use loop_net::{
 };
 use loop_proto::{
     ids::ForumKey,
+    php_params::Params,
     v1::{self, site_request::Action},
 };
 
@@ -33,6 +34,8 @@ const MESSAGE: u32 = 4;
 /// What a call costs, in reads, for which volunteers' machines are asked: older messages take some hundred kilobytes of somebody's line, and
 /// a search in all of a forum more than a megabyte.
 const OF_PEERS: u32 = 10;
+/// A longer page may need more than a hub keeps of a forum.
+const CHEAP_PAGE_MAX: usize = 100;
 
 /// Everybody's buckets.
 pub struct Limits {
@@ -82,19 +85,41 @@ impl Limits {
         take(&self.messages, if write.creates_message() { MESSAGE } else { 1 })
     }
 
-    /// Whether a call may be served that changes something.
-    pub fn write(&self, call: &ClientCall) -> Result<(), CallError> {
-        self.messages.take(if call.creates_message { MESSAGE } else { 1 }, call)
+    /// Takes the cost of a read, or refuses it. `is_far_behind` says that it follows a forum from far back in the log.
+    pub fn charge_read(&self, Read { asker, query }: &Read, is_far_behind: bool) -> Result<(), CallError> {
+        let asks_peers = match query {
+            // The first is part of a post, and the second is charged only if it needs more than a look at the state.
+            Query::HasSession | Query::IsUser { .. } => return Ok(()),
+            Query::Identity | Query::Unread { .. } => false,
+            Query::Page(span, limit) | Query::PageAsJson(span, limit) => {
+                *span != Span::Newest || *limit > CHEAP_PAGE_MAX
+            }
+            Query::Latest(before, _) => before.is_some(),
+            Query::Events { .. } | Query::Follow(_) => is_far_behind,
+            Query::Script(script, ScriptOutput::Rendered | ScriptOutput::Changes(_)) => {
+                is_long(&script.params)
+            }
+            Query::Message(_) | Query::Search(_) | Query::Counts(_) | Query::Script(..) => true,
+        };
+        if asks_peers { self.read_of_peers(asker) } else { self.read(asker) }
     }
 
-    /// Whether one may that changes nothing. What is longer or older than the list that this hub has of a forum costs as much as searches.
-    pub fn read(&self, call: &ClientCall) -> Result<(), CallError> {
-        self.reads.take(if is_long(call) { OF_PEERS } else { 1 }, call)
+    /// Takes the cost of a request about an account, or refuses it.
+    pub fn charge_account(&self, request: &AccountRequest) -> Result<(), CallError> {
+        match request.action {
+            AccountAction::Standing => self.read(&request.asker),
+            _ => self.messages.take(1, &request.asker),
+        }
     }
 
-    /// Whether one may for which peers are asked: a search, a download, a page of older messages.
-    pub fn read_of_peers(&self, call: &ClientCall) -> Result<(), CallError> {
-        self.reads.take(OF_PEERS, call)
+    /// Takes the cost of a read that this hub answers from its memory.
+    pub fn read(&self, asker: &Asker) -> Result<(), CallError> {
+        self.reads.take(1, asker)
+    }
+
+    /// Takes the cost of a read for which peers are asked, such as a search, a download, or a page of older messages.
+    pub fn read_of_peers(&self, asker: &Asker) -> Result<(), CallError> {
+        self.reads.take(OF_PEERS, asker)
     }
 
     /// Whether somebody from this address may look for others who read a forum: that costs as much as reading it.
@@ -168,15 +193,18 @@ impl Limits {
     }
 }
 
-/// Whether a call asks for a longer list than what this hub has of a forum, or for an older part of it.
-fn is_long(call: &ClientCall) -> bool {
-    let is_longer = usize::try_from(records(&call.params)).is_ok_and(|records| records > LOADED_MESSAGES);
-    is_longer || call.params.non_empty("before").is_some()
+/// Whether one of AtomJump's pages asks for a longer list than what this hub has of a forum, or for an older part of it.
+fn is_long(params: &Params) -> bool {
+    let is_longer = usize::try_from(records(params)).is_ok_and(|records| records > LOADED_MESSAGES);
+    is_longer || params.non_empty("before").is_some()
 }
 
 impl Limited {
-    fn take(&self, tokens: u32, call: &ClientCall) -> Result<(), CallError> {
-        self.take_of(tokens, self.payers(&call.request.session_id, counted(call.from), call.forum))
+    fn take(&self, tokens: u32, asker: &Asker) -> Result<(), CallError> {
+        self.take_of(
+            tokens,
+            self.payers(&asker.client.session_id, counted(asker.client.address), asker.forum_key()),
+        )
     }
 
     /// Who pays for a session's request from an address, if it can be counted, to a forum.
@@ -223,41 +251,54 @@ impl Limited {
 
 #[cfg(test)]
 mod tests {
-    use loop_proto::{ids::RequestId, php_params::Params, v1};
+    use loop_atomjump::post::Post;
+    use loop_hub_gateway::{Client, Script, SessionKind, Target};
+    use loop_proto::ids::RequestId;
     use tokio::time::advance;
 
     use super::*;
 
     const HOME: &str = "192.0.2.1";
 
-    fn call(session: &str, from: &str, creates_message: bool) -> ClientCall {
-        ClientCall {
-            forum: Some(ForumKey::of_name(b"ajps_test")),
-            request_id: RequestId([0; 16]),
-            from: from.parse().unwrap(),
+    fn client(session: &str, from: &str) -> Client {
+        Client {
+            session_id: session.into(),
+            session_kind: SessionKind::Named,
+            address: from.parse().unwrap(),
+            is_local: false,
             is_foreign: false,
-            request: v1::ClientRequest { session_id: session.into(), ..Default::default() },
-            params: Params::default(),
-            creates_message,
-            named_message: None,
-            opens: None,
+            foreign_origin: None,
+            stated_site: None,
+            proof: None,
+            base_url: String::new(),
+            payment_page: false,
+            headers: Vec::new(),
         }
+    }
+
+    fn post(session: &str, from: &str) -> Write {
+        let action = write::Action::Post(Post::new("", "hello"));
+        Write::new(RequestId([0; 16]), client(session, from), Target::named("ajps_test"), action)
+    }
+
+    fn ann() -> Asker {
+        Asker { client: client("ann", HOME), forum: Some(Target::named("ajps_test")) }
     }
 
     /// How many of so many messages are taken at once, each from this address and by this session.
     fn taken(limits: &Limits, many: usize, from: &str, session: impl Fn(usize) -> String) -> usize {
-        (0..many).filter(|at| limits.write(&call(&session(*at), from, true)).is_ok()).count()
+        (0..many).filter(|at| limits.charge(&post(&session(*at), from)).is_ok()).count()
     }
 
     #[tokio::test(start_paused = true)]
     async fn one_person_sends_ten_messages_at_once_and_then_one_every_two_seconds() {
         let limits = Limits::new(LimitsConfig::USUAL);
         assert_eq!(taken(&limits, 20, HOME, |_| "ann".into()), 10);
-        assert_eq!(limits.write(&call("ann", HOME, true)), Err(CallError::TooFast(2)));
-        assert_eq!(limits.write(&call("bob", HOME, true)), Ok(()));
+        assert_eq!(limits.charge(&post("ann", HOME)), Err(CallError::TooFast(2)));
+        assert_eq!(limits.charge(&post("bob", HOME)), Ok(()));
         advance(Duration::from_secs(2)).await;
         assert_eq!(taken(&limits, 5, HOME, |_| "ann".into()), 1);
-        assert_eq!(limits.read(&call("ann", HOME, false)), Ok(()), "reading is another matter");
+        assert_eq!(limits.read(&ann()), Ok(()), "reading is another matter");
     }
 
     #[tokio::test(start_paused = true)]
@@ -276,7 +317,7 @@ mod tests {
         let searches = |session| {
             let reads = PerMinute { session, ..PerMinute::default() };
             let limits = Limits::new(LimitsConfig { reads, ..LimitsConfig::default() });
-            (0..1000).filter(|_| limits.read_of_peers(&call("ann", HOME, false)).is_ok()).count()
+            (0..1000).filter(|_| limits.read_of_peers(&ann()).is_ok()).count()
         };
         assert_eq!((searches(1200), searches(3)), (40, 1));
     }
@@ -286,8 +327,14 @@ mod tests {
         let reads = |asked: &str| {
             let limits = Limits::new(LimitsConfig::USUAL);
             let params = Params::parse(format!("records={asked}").as_bytes(), b"", Default::default());
-            let call = ClientCall { params: params.unwrap(), ..call("ann", HOME, false) };
-            (0..1000).filter(|_| limits.read(&call).is_ok()).count()
+            let script = Script {
+                endpoint: v1::Endpoint::SearchChat,
+                params: params.unwrap(),
+                query: "".into(),
+                form: "".into(),
+            };
+            let read = Read { asker: ann(), query: Query::Script(script, ScriptOutput::Rendered) };
+            (0..1000).filter(|_| limits.charge_read(&read, false).is_ok()).count()
         };
         // AtomJump's page asks for 25, and for 500 once somebody wants to see more; ours for what stands before a message.
         assert_eq!(["", "25", "-1", "200", "500", "25&before=7"].map(reads), [400, 400, 400, 400, 40, 40]);

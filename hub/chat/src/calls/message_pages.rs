@@ -2,17 +2,13 @@
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use loop_atomjump::{Call, ForumWindow, People, Session, Viewer, viewer};
-use loop_hub_gateway::{Anchor, CallError, ClientCall, EventCursor, ForumError, MessageError, Span};
+use loop_atomjump::{ForumWindow, People, Session, Viewer, viewer};
+use loop_hub_gateway::{Anchor, Asker, CallError, EventCursor, ForumError, MessageError, Span};
 use loop_proto::{ids::ForumId, v1};
 use loop_raft_store::machine::HubState;
 use tokio::time::Instant;
 
-use super::{
-    descriptions::Origin,
-    parts::{Calls, decoded},
-    programs::Place,
-};
+use super::{descriptions::Origin, parts::Calls, programs::Place};
 use crate::{
     describe::{Describer, names_people},
     windows::HubView,
@@ -25,8 +21,9 @@ const PAGE_START: &[u8] = br#"{"messages":["#;
 
 /// A request for a page, once this hub is up to date.
 struct Listing {
-    call: ClientCall,
-    asked: Call,
+    asker: Asker,
+    /// The fake address of the asker's session.
+    ip: String,
     /// `None`: nobody has written there.
     forum: Option<ForumId>,
     cursor: String,
@@ -36,24 +33,24 @@ impl Calls {
     /// A page of at most `limit` messages.
     pub fn list(
         &self,
-        call: ClientCall,
+        asker: Asker,
         (span, limit): (Span, usize),
         deadline: Instant,
     ) -> BoxFuture<'_, Result<v1::MessagePage, MessageError>> {
         Box::pin(async move {
-            self.listed_page(self.listing(call, deadline).await?, (span, limit), deadline).await
+            self.listed_page(self.listing(asker, deadline).await?, (span, limit), deadline).await
         })
     }
 
     /// The same as JSON. The newest page is joined from the JSON that the window keeps of each message.
     pub fn list_json(
         &self,
-        call: ClientCall,
+        asker: Asker,
         (span, limit): (Span, usize),
         deadline: Instant,
     ) -> BoxFuture<'_, Result<Bytes, MessageError>> {
         Box::pin(async move {
-            let listing = self.listing(call, deadline).await?;
+            let listing = self.listing(asker, deadline).await?;
             if let (Some(forum), Span::Newest) = (listing.forum, span) {
                 let join = |viewer: Viewer<'_>, window: &ForumWindow, view: &HubView<'_>| {
                     self.newest_json(&listing, &newest_rows(&viewer, window, limit)?, limit, view)
@@ -67,18 +64,18 @@ impl Calls {
         })
     }
 
-    async fn listing(&self, mut call: ClientCall, deadline: Instant) -> Result<Listing, CallError> {
-        let mut asked = decoded(&mut call);
+    async fn listing(&self, asker: Asker, deadline: Instant) -> Result<Listing, CallError> {
         self.log.fresh(deadline).await?;
-        let (forum, record) =
-            self.log.read(|state| (call.forum.and_then(|key| state.forum_by_key(key)), state.newest()));
+        let (forum, record) = self
+            .log
+            .read(|state| (asker.forum_key().and_then(|key| state.forum_by_key(key)), state.newest()));
         // Only then does the window have all that the cursor claims.
         self.log.state().wait_told().await.map_err(|_| CallError::NoLeader)?;
         let cursor = EventCursor::new(record, forum, self.log.group_id()).to_string();
-        if forum.is_some() {
-            self.reads_in(&mut asked, forum);
+        if let Some(forum) = forum {
+            self.traffic.read(forum);
         }
-        Ok(Listing { call, asked, forum, cursor })
+        Ok(Listing { ip: asker.client.fake_ip(), asker, forum, cursor })
     }
 
     async fn listed_page(
@@ -87,12 +84,12 @@ impl Calls {
         (span, limit): (Span, usize),
         deadline: Instant,
     ) -> Result<v1::MessagePage, MessageError> {
-        let Listing { call, asked, .. } = &listing;
+        let Listing { asker, ip, .. } = &listing;
         let Some(forum) = listing.forum else {
             return Ok(v1::MessagePage { cursor: listing.cursor, ..Default::default() });
         };
         let newest = |viewer: Viewer<'_>, window: &ForumWindow, _: &HubView<'_>| {
-            self.newest_page(call, &newest_rows(&viewer, window, limit)?, limit)
+            self.newest_page(asker, &newest_rows(&viewer, window, limit)?, limit)
         };
         let cached = match span {
             Span::Newest => self.in_window(&listing, limit, deadline, newest).await?,
@@ -100,7 +97,7 @@ impl Calls {
         };
         let page = match cached {
             Some(page) => page,
-            None => Box::pin(self.any_page(call, asked, forum, (span, limit), deadline)).await?,
+            None => Box::pin(self.any_page(asker, ip, forum, (span, limit), deadline)).await?,
         };
         let incomplete = self.windows.lacks_rows(forum).then_some(true);
         Ok(v1::MessagePage { cursor: listing.cursor, incomplete, ..page })
@@ -109,16 +106,17 @@ impl Calls {
     /// What `find` makes of the window for a reader who may see it.
     async fn in_window<T>(
         &self,
-        Listing { call, asked, forum, .. }: &Listing,
+        Listing { asker, ip, forum, .. }: &Listing,
         limit: usize,
         deadline: Instant,
         find: impl Fn(Viewer<'_>, &ForumWindow, &HubView<'_>) -> Option<T>,
     ) -> Result<Option<T>, MessageError> {
         let look = |session: Session<'_>, view: &HubView<'_>| {
-            let admitted = viewer(asked, session, view).zip(view.window);
+            let admitted = viewer(ip, session, view).zip(view.window);
             Ok(admitted.and_then(|(viewer, window)| find(viewer, window, view)))
         };
-        let entered = self.enter(&call.request.session_id, call.from, *forum, limit + 1, deadline, look);
+        let entered =
+            self.enter(&asker.client.session_id, asker.client.address, *forum, limit + 1, deadline, look);
         Ok(entered.await?.ok_or(ForumError::ShutOut)?.found)
     }
 
@@ -138,7 +136,7 @@ impl Calls {
         json.extend_from_slice(PAGE_START);
         let people = People::default();
         let write = |state: &HubState| {
-            place.write_json(rows, &Describer::new(state, listing.call.forum, &people), &mut json)
+            place.write_json(rows, &Describer::new(state, listing.asker.forum_key(), &people), &mut json)
         };
         if !self.log.read(write) {
             return None;
@@ -154,46 +152,49 @@ impl Calls {
     /// Makes the usual page straight from the window's rows. Returns `None` if it needs the people whom its messages name.
     fn newest_page(
         &self,
-        call: &ClientCall,
+        asker: &Asker,
         rows: &[&v1::MessageStored],
         limit: usize,
     ) -> Option<v1::MessagePage> {
         if rows.iter().any(|row| names_people(row)) {
             return None;
         }
-        Some(self.page_of(call, rows, (Span::Newest, limit), &People::default()))
+        Some(self.page_of(asker, rows, (Span::Newest, limit), &People::default()))
     }
 
     async fn any_page(
         &self,
-        call: &ClientCall,
-        asked: &Call,
+        asker: &Asker,
+        ip: &str,
         forum: ForumId,
         (span, limit): (Span, usize),
         deadline: Instant,
     ) -> Result<v1::MessagePage, MessageError> {
-        let rows = self.rows(call, asked, forum, (span, limit + 1), deadline).await?;
-        let people = self.people_for(Origin::of(call, deadline), &rows).await?;
-        Ok(self.page_of(call, &Vec::from_iter(&rows), (span, limit), &people))
+        let rows = self.rows(asker, ip, forum, (span, limit + 1), deadline).await?;
+        let people = self.people_for(Origin::of(asker, deadline), &rows).await?;
+        Ok(self.page_of(asker, &Vec::from_iter(&rows), (span, limit), &people))
     }
 
     /// `rows` are the newest first. One more than `limit` tells that the list goes on.
     fn page_of(
         &self,
-        call: &ClientCall,
+        asker: &Asker,
         rows: &[&v1::MessageStored],
         (span, limit): (Span, usize),
         people: &People,
     ) -> v1::MessagePage {
         let (rows, frame) = frame_of(rows, (span, limit));
-        v1::MessagePage { messages: self.describe_among(call.forum, rows.iter().copied(), people), ..frame }
+        v1::MessagePage {
+            messages: self.describe_among(asker.forum_key(), rows.iter().copied(), people),
+            ..frame
+        }
     }
 
     /// The newest first.
     async fn rows(
         &self,
-        call: &ClientCall,
-        asked: &Call,
+        asker: &Asker,
+        ip: &str,
         forum: ForumId,
         (span, limit): (Span, usize),
         deadline: Instant,
@@ -203,7 +204,7 @@ impl Calls {
             Anchor::Message(id) => self.windows.position(forum, id.get(), deadline).await,
         };
         let read = async |between: (Option<Place>, Option<Place>), limit| {
-            let page = self.page_between(call, asked, forum, between, limit, deadline).await?;
+            let page = self.page_between(asker, ip, forum, between, limit, deadline).await?;
             Ok::<_, MessageError>(page.ok_or(ForumError::ShutOut)?.rows().to_vec())
         };
         let mut after = match span {

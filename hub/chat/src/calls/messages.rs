@@ -3,19 +3,15 @@
 use std::net::IpAddr;
 
 use futures::{StreamExt, future::BoxFuture, stream};
-use loop_atomjump::{Call, Given, Message, Session, State, viewer};
-use loop_hub_gateway::{CallError, ClientCall, ForumError, MessageError, write::Write};
+use loop_atomjump::{Message, Session, State, fake_ip, viewer};
+use loop_hub_gateway::{Asker, CallError, Client, ForumError, MessageError, Target, write::Write};
 use loop_proto::{
-    ids::{ForumKey, HubTime, MessageId},
-    php_params::Params,
+    ids::{ForumKey, MessageId},
     v1,
 };
 use tokio::time::Instant;
 
-use super::{
-    descriptions::Origin,
-    parts::{Calls, decoded},
-};
+use super::{descriptions::Origin, parts::Calls};
 use crate::{
     access::{Original, is_shared_with},
     windows::{HubView, LOADED_MESSAGES, Missing},
@@ -47,11 +43,10 @@ impl Calls {
         id: MessageId,
         deadline: Instant,
     ) -> Result<Option<Original>, CallError> {
-        let request = v1::ClientRequest { session_id: reader.session_id.to_owned(), ..Default::default() };
-        let asked = Call::of(&request, Params::default(), None, Given::default(), HubTime(0));
+        let ip = fake_ip(reader.session_id.as_bytes());
         let forum = self.log.read(|state| state.forum_by_key(reader.forum));
         let entered = self.enter(reader.session_id, reader.address, forum, 0, deadline, |session, view| {
-            Ok(viewer(&asked, session, view))
+            Ok(viewer(&ip, session, view))
         });
         let Some(entered) = entered.await? else { return Ok(None) };
         let Some((grant, viewer)) = entered.grant.zip(entered.found) else {
@@ -86,46 +81,53 @@ impl Calls {
     /// One message.
     pub fn get(
         &self,
-        call: ClientCall,
+        asker: Asker,
         id: MessageId,
         deadline: Instant,
     ) -> BoxFuture<'_, Result<v1::ChatMessage, MessageError>> {
         Box::pin(async move {
             self.log.fresh(deadline).await.map_err(CallError::from)?;
-            let forum = call.forum.ok_or(NO_MESSAGE)?;
-            let reader = Reader { session_id: &call.request.session_id, address: call.from, forum };
+            let forum = asker.forum_key().ok_or(NO_MESSAGE)?;
+            let reader =
+                Reader { session_id: &asker.client.session_id, address: asker.client.address, forum };
             let row = self.visible_row(reader, id, deadline).await?;
-            self.describe(Origin::of(&call, deadline), &[row]).await?.pop().ok_or(NO_MESSAGE)
+            self.describe(Origin::of(&asker, deadline), &[row]).await?.pop().ok_or(NO_MESSAGE)
         })
     }
 
-    /// Counts the public messages of each call's forum.
+    /// Counts the public messages of each of these forums.
     pub fn count(
         &self,
-        calls: Vec<ClientCall>,
+        client: Client,
+        forums: Vec<Target>,
         deadline: Instant,
     ) -> BoxFuture<'_, Result<Vec<v1::ForumCount>, MessageError>> {
         Box::pin(async move {
+            let mut askers = Vec::with_capacity(forums.len());
+            for forum in forums {
+                askers.push(self.route_counted(&client, forum, deadline).await?);
+            }
             self.log.fresh(deadline).await.map_err(CallError::from)?;
             let counts =
-                stream::iter(calls).map(|call| self.count_one(call, deadline)).buffered(COUNTED_AT_ONCE);
+                stream::iter(askers).map(|asker| self.count_one(asker, deadline)).buffered(COUNTED_AT_ONCE);
             // One forum whose peers are away must not empty a whole index page.
             Ok(counts.map(Result::unwrap_or_default).collect().await)
         })
     }
 
-    async fn count_one(&self, mut call: ClientCall, deadline: Instant) -> Result<v1::ForumCount, CallError> {
-        let (forum, asked) = (self.forum_of(&call), decoded(&mut call));
+    async fn count_one(&self, asker: Asker, deadline: Instant) -> Result<v1::ForumCount, CallError> {
+        let forum = self.forum_of(&asker);
+        let ip = asker.client.fake_ip();
         let Some(id) = forum else {
             return Ok(v1::ForumCount {
-                count: call.forum.map(|_| 0),
-                exact: call.forum.is_some(),
+                count: asker.forum_key().map(|_| 0),
+                exact: asker.forum.is_some(),
                 ..Default::default()
             });
         };
         let known = self.log.read(|state| state.known_messages(id)).map_or(0, |known| known.count());
         let count = |session: Session<'_>, view: &HubView<'_>| {
-            let Some(window) = viewer(&asked, session, view).and(view.window) else {
+            let Some(window) = viewer(&ip, session, view).and(view.window) else {
                 return Ok::<_, Missing>(v1::ForumCount::default());
             };
             let public = window
@@ -139,8 +141,9 @@ impl Calls {
             let count = u32::try_from(count + older).ok();
             Ok(v1::ForumCount { forum: String::new(), count, exact: window.below().is_none(), last_at })
         };
-        let entered =
-            self.enter(&call.request.session_id, call.from, forum, LOADED_MESSAGES, deadline, count).await?;
+        let entered = self
+            .enter(&asker.client.session_id, asker.client.address, forum, LOADED_MESSAGES, deadline, count)
+            .await?;
         let count = entered.map(|entered| entered.found).unwrap_or_default();
         Ok(v1::ForumCount { exact: count.exact && !self.windows.lacks_rows(id), ..count })
     }

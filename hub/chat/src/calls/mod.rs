@@ -1,6 +1,5 @@
 //! One client call each, from request to answer. The way of a write begins in `submit.rs`.
 
-mod compat;
 mod deletions;
 mod descriptions;
 mod download;
@@ -36,7 +35,6 @@ mod write;
 pub(crate) use deletions::actor;
 pub(crate) use descriptions::Origin;
 pub use parts::Calls;
-pub(crate) use parts::decoded;
 pub use plugins::Plugins;
 pub use readers::Readers;
 pub use refused::not_agreed;

@@ -1,13 +1,8 @@
 //! Creates a forum for its first post or for its owner, and enters it in its site.
 
-use std::time::Duration;
-
-use loop_atomjump::{new_rows, post::Post};
+use loop_atomjump::new_rows;
 use loop_hub_consensus::log::ProposeError;
-use loop_hub_gateway::{
-    CallError,
-    write::{Target, Write},
-};
+use loop_hub_gateway::{CallError, Target, write::Write};
 use loop_proto::{
     ids::{ForumId, ForumKey},
     sites::{FRONT_PAGE_FORUM, Scope},
@@ -17,14 +12,10 @@ use loop_raft_store::machine::{
     HubState, level,
     sites::{Entry, Value},
 };
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 use super::{parts::Calls, refused::not_agreed};
 use crate::access::check_new_forum;
-
-/// A new cluster gets its key within a few round trips, unless one of its hubs has not started yet.
-const KEY_WAIT: Duration = Duration::from_secs(2);
-const KEY_CHECK_INTERVAL: Duration = Duration::from_millis(20);
 
 impl Calls {
     /// Returns the forum of a write. If the write is a post, the forum exists afterwards, and is in its site.
@@ -34,10 +25,6 @@ impl Calls {
         write: &Write,
         deadline: Instant,
     ) -> Result<Option<ForumId>, CallError> {
-        if write.post().is_some_and(Post::is_private) && self.log.awaits_first_level() {
-            Box::pin(self.wait_for_key(deadline)).await?;
-        }
-
         let known = self.target_of(write);
         let Some(name) = write.opens() else { return Ok(known) };
         let forum = match known {
@@ -100,20 +87,6 @@ impl Calls {
         proposed.map_err(|error| not_agreed(&error, |_| CallError::Overloaded))
     }
 
-    /// Holds a private post back until a new cluster can encrypt it.
-    async fn wait_for_key(&self, deadline: Instant) -> Result<(), CallError> {
-        let deadline = deadline.min(Instant::now() + KEY_WAIT);
-        while self.log.awaits_first_level() {
-            if Instant::now() >= deadline {
-                return Err(CallError::NotNow(
-                    "this new server takes private messages once all its hubs have started",
-                ));
-            }
-            sleep(KEY_CHECK_INTERVAL).await;
-        }
-        Ok(())
-    }
-
     /// Creates a forum on the least loaded peers. It `is_personal` unless it is begun on another website's page.
     async fn open(
         &self,
@@ -127,7 +100,7 @@ impl Calls {
         let is_claimable = is_personal
             && site.is_none()
             && name != FRONT_PAGE_FORUM.as_bytes()
-            && self.log.read(HubState::level) >= level::SAFE_DEFAULTS;
+            && self.log.read(HubState::level) >= level::RELEASE_2_0;
         let site_name =
             self.log.read(|state| Some(state.sites().site(site?)?.settings.as_ref()?.name.clone()));
         let title = site_name.map_or_else(|| new_rows::title(name), |name| new_rows::clean_title(&name));

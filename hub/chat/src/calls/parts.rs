@@ -2,18 +2,14 @@
 
 use std::sync::Arc;
 
-use loop_atomjump::{Call, Given};
 use loop_hub_consensus::log::AgreedLog;
 use loop_hub_fleet::{
     mesh::{company::Company, traffic::Traffic},
     placement::Placement,
 };
-use loop_hub_gateway::{ClientCall, write::Write};
+use loop_hub_gateway::{Asker, write::Write};
 use loop_net::{live::Live, traces::Traces, turns::Turns};
-use loop_proto::{
-    ids::{ForumId, HubTime},
-    v1,
-};
+use loop_proto::{ids::ForumId, v1};
 use loop_raft_store::machine::HubState;
 
 use super::{downloads::Downloads, waiters::Waiters};
@@ -66,9 +62,9 @@ impl Calls {
         state.policy_for(is_local || self.serves_anybody)
     }
 
-    /// The forum the call is routed by, if somebody has opened it.
-    pub(crate) fn forum_of(&self, call: &ClientCall) -> Option<ForumId> {
-        call.forum.and_then(|key| self.log.read(|state| state.forum_by_key(key)))
+    /// Returns the forum of a request, if somebody has opened it.
+    pub(crate) fn forum_of(&self, asker: &Asker) -> Option<ForumId> {
+        asker.forum_key().and_then(|key| self.log.read(|state| state.forum_by_key(key)))
     }
 
     /// Returns the forum of a write, if somebody has opened it.
@@ -86,18 +82,8 @@ impl Calls {
         Walk::up(&self.windows, grant, after).deserted(self.placement.is_deserted(grant.forum()))
     }
 
-    /// What is asked is read in this forum as it is now, and counted there.
-    pub(crate) fn reads_in(&self, asked: &mut Call, forum: Option<ForumId>) {
-        asked.set_place(forum, self.log.now());
-        if let Some(forum) = forum {
-            self.traffic.read(forum);
-        }
+    /// Returns the forum of a read, if somebody has opened it, and counts the read there.
+    pub(crate) fn reads_in(&self, asker: &Asker) -> Option<ForumId> {
+        self.forum_of(asker).inspect(|forum| self.traffic.read(*forum))
     }
-}
-
-/// The call as rendering reads it, before its forum is looked up. Its time is that of the moment in which it is answered:
-/// [`Call::set_place`] gives it both.
-pub(crate) fn decoded(call: &mut ClientCall) -> Call {
-    let params = std::mem::take(&mut call.params);
-    Call::of(&call.request, params, None, Given::default(), HubTime(0))
 }

@@ -10,7 +10,7 @@ use loop_hub_fleet::mesh::{
     Mesh,
     presence::{PeerLocation, Presence},
 };
-use loop_hub_gateway::{AccessRefusal, CallError, ClientCall};
+use loop_hub_gateway::{AccessRefusal, Asker, CallError, Script};
 use loop_net::live::Live;
 use loop_proto::{
     ids::{ForumKey, PeerId},
@@ -45,33 +45,38 @@ pub struct Plugins {
 type Found = (PeerId, PeerLocation);
 
 impl Plugins {
-    /// What a script says, at the latest at `deadline`.
-    pub async fn ask(&self, script: &str, call: ClientCall, deadline: Instant) -> Result<Bytes, CallError> {
-        let site = call.forum_name().and_then(Scope::of_prefix);
-        let v1::ClientRequest { query, form, session_id, .. } = call.request;
+    /// Returns what the script at `path` says, at the latest at `deadline`.
+    pub async fn ask(
+        &self,
+        asker: Asker,
+        path: String,
+        script: Script,
+        deadline: Instant,
+    ) -> Result<Bytes, CallError> {
+        let site = asker.forum_name().and_then(Scope::of_prefix);
+        let key = asker.forum_key();
         // What another site's page, or a message, has made a browser send is nobody's.
-        let session_id = if call.is_foreign { String::new() } else { session_id };
+        let session_id = if asker.client.is_foreign { String::new() } else { asker.client.session_id };
         let user = |state: &HubState| state.session(&session_id).map(|session| session.user_id);
         let user_id = if session_id.is_empty() { None } else { self.log.find(deadline, user).await? };
         // A script reads the forum's tables by itself.
         let is_shut_out = |state: &HubState| {
-            state.visitor(&session_id, call.forum.and_then(|key| state.forum_by_key(key))).role
-                == Role::ShutOut
+            state.visitor(&session_id, key.and_then(|key| state.forum_by_key(key))).role == Role::ShutOut
         };
         if self.log.find(deadline, |state| (!is_shut_out(state)).then_some(())).await?.is_none() {
             return Err(AccessRefusal::Closed.into());
         }
         let holders = self.log.read(|state| {
-            let forum = state.forum(state.forum_by_key(call.forum?)?)?;
+            let forum = state.forum(state.forum_by_key(key?)?)?;
             Some(forum.serving().collect::<Vec<_>>())
         });
         // The forum may have been closed to the public a moment ago, through another hub.
-        if call.forum.is_some() {
+        if key.is_some() {
             self.log.fresh(deadline).await?;
         }
         let allowed: Vec<PeerId> = self.log.read(|state| {
-            let is_public = !names_recipient(&call.params)
-                && call.forum.is_none_or(|key| is_for_volunteers(state, key, site));
+            let is_public =
+                !names_recipient(&script.params) && key.is_none_or(|key| is_for_volunteers(state, key, site));
             self.settings
                 .plugin_peers
                 .iter()
@@ -84,9 +89,9 @@ impl Plugins {
         }
         let peers = able(&self.mesh.presence, &allowed, &holders.unwrap_or_default());
         let asked = v1::PluginCall {
-            script: script.to_owned(),
-            query: anonymize::form(&query).into(),
-            form: anonymize::form(&form).into(),
+            script: path,
+            query: anonymize::form(&script.query).into(),
+            form: anonymize::form(&script.form).into(),
             session_id,
             user_id: user_id.unwrap_or(0),
         };

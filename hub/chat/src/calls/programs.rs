@@ -1,19 +1,17 @@
 //! Reads a page of a forum's messages, from the cache as far as that reaches, and then from a replica.
 
+use std::ops::Bound;
+
 use futures::future::BoxFuture;
-use loop_atomjump::{Call, Page, Session};
-use loop_hub_gateway::{CallError, ClientCall, ForumError};
+use loop_atomjump::{Page, Session};
+use loop_hub_gateway::{Asker, CallError, ForumError};
 use loop_proto::{
     ids::{ForumId, MessageId},
     v1,
 };
 use tokio::time::Instant;
 
-use super::{
-    descriptions::Origin,
-    parts::{Calls, decoded},
-    read::Entered,
-};
+use super::{descriptions::Origin, parts::Calls, read::Entered};
 use crate::windows::{DAMAGED, HubView, LOADED_MESSAGES, Walk};
 
 /// Where a message stands in its forum: its second and its id.
@@ -23,59 +21,66 @@ impl Calls {
     /// At most `limit` messages, newest first; only what stands before the one that is named.
     pub fn messages(
         &self,
-        mut call: ClientCall,
+        asker: Asker,
         before: Option<MessageId>,
         limit: usize,
         deadline: Instant,
     ) -> BoxFuture<'_, Result<v1::ReadReply, ForumError>> {
         Box::pin(async move {
-            let mut asked = decoded(&mut call);
             self.log.fresh(deadline).await.map_err(CallError::from)?;
-            let Some(forum) = self.forum_of(&call) else { return Ok(v1::ReadReply::default()) };
-            self.reads_in(&mut asked, Some(forum));
-            match self.page(&call, &asked, forum, before, limit, deadline).await {
+            let Some(forum) = self.reads_in(&asker) else { return Ok(v1::ReadReply::default()) };
+            let ip = asker.client.fake_ip();
+            match self
+                .page(&asker, &ip, forum, before.map_or(Bound::Unbounded, Bound::Excluded), limit, deadline)
+                .await
+            {
                 // In this moment: there is nothing in it any more.
                 Err(_) if self.log.read(|state| state.was_closed(forum)) => Ok(v1::ReadReply::default()),
                 page => {
                     let page = page?.ok_or(ForumError::ShutOut)?;
                     let mut messages = page.values();
-                    self.complete_values(Origin::of(&call, deadline), &mut messages, page.rows()).await;
+                    self.complete_values(Origin::of(&asker, deadline), &mut messages, page.rows()).await;
                     Ok(v1::ReadReply { messages, incomplete: self.windows.lacks_rows(forum) })
                 }
             }
         })
     }
 
-    /// From the forum's window as far as that goes, and then from a replica; `None` for whoever may not read it.
+    /// Reads from the forum's window as far as that goes, and then from a replica. Returns `None` for whoever may not read it.
+    ///
+    /// `ip` is the fake address of the asker's session. The page ends at the message `newest`, or else with the forum's newest one.
     pub(super) async fn page<'a>(
         &self,
-        call: &ClientCall,
-        asked: &'a Call,
+        asker: &Asker,
+        ip: &'a str,
         forum: ForumId,
-        before: Option<MessageId>,
+        newest: Bound<MessageId>,
         limit: usize,
         deadline: Instant,
     ) -> Result<Option<Page<'a>>, CallError> {
-        let before = match before {
-            Some(id) => self.windows.position(forum, id.get(), deadline).await?,
-            None => None,
+        let place = match newest {
+            Bound::Included(id) | Bound::Excluded(id) => {
+                self.windows.position(forum, id.get(), deadline).await?
+            }
+            Bound::Unbounded => None,
         };
-        let before = before.map(|(at_s, id)| (at_s, id.saturating_add(asked.is_inclusive().into())));
-        self.page_between(call, asked, forum, (None, before), limit, deadline).await
+        let is_included = matches!(newest, Bound::Included(_));
+        let before = place.map(|(at_s, id)| (at_s, id.saturating_add(is_included.into())));
+        self.page_between(asker, ip, forum, (None, before), limit, deadline).await
     }
 
     /// The same before a place. With a place to begin `after`, it has the oldest messages between the two.
     pub(super) async fn page_between<'a>(
         &self,
-        call: &ClientCall,
-        asked: &'a Call,
+        asker: &Asker,
+        ip: &'a str,
         forum: ForumId,
         (after, before): (Option<Place>, Option<Place>),
         limit: usize,
         deadline: Instant,
     ) -> Result<Option<Page<'a>>, CallError> {
         let begin = |session: Session<'_>, view: &HubView<'_>| {
-            let mut page = Page::begin(asked, session, view, limit).behind(after);
+            let mut page = Page::begin(ip, session, view, limit).behind(after);
             view.window
                 .into_iter()
                 .flat_map(|window| window.active_before(before))
@@ -83,7 +88,14 @@ impl Calls {
             Ok(page)
         };
         let enter = |messages| {
-            self.enter(&call.request.session_id, call.from, Some(forum), messages, deadline, &begin)
+            self.enter(
+                &asker.client.session_id,
+                asker.client.address,
+                Some(forum),
+                messages,
+                deadline,
+                &begin,
+            )
         };
         let mut entered = enter(if before.is_some() { LOADED_MESSAGES } else { limit }).await?;
         // More rows in the window serve the next reader too.
@@ -95,7 +107,7 @@ impl Calls {
         let Some(Entered { found: mut page, grant, floor }) = entered else { return Ok(None) };
         let Some((grant, floor)) = grant.zip(floor) else { return Ok(Some(page)) };
         let mut older = Walk::down(&self.windows, grant, before.map_or(floor, |before| before.min(floor)))
-            .for_client(call.from, deadline);
+            .for_client(asker.client.address, deadline);
         while !page.is_full() {
             // Boxed, because most pages come from the window alone.
             match Box::pin(older.next()).await {

@@ -1,21 +1,19 @@
 //! Reads: answered here, from a window that holds everything acknowledged before the call. Never write.
 
-use std::net::IpAddr;
+use std::{net::IpAddr, ops::Bound};
 
 use futures::future::BoxFuture;
-use loop_atomjump::{
-    Answer, Call, Page, ReadView, Role, Session, messages_shown, older, render, render_plain,
-};
-use loop_hub_gateway::{CallError, ClientCall};
+use loop_atomjump::{Answer, Call, ReadView, Role, Session, messages_shown, older, render, render_plain};
+use loop_hub_gateway::{Asker, CallError, Script};
 use loop_proto::{
-    breakage::{self, Breakage},
+    breakage::Bug,
     ids::{ForumId, MessageId},
     v1,
 };
 use tokio::time::Instant;
 
 use super::owners;
-use super::parts::{Calls, decoded};
+use super::parts::Calls;
 use crate::{
     access::Grant,
     windows::{HubView, Missing},
@@ -39,33 +37,38 @@ pub(super) fn marked_incomplete(mut answer: Answer) -> Answer {
 }
 
 impl Calls {
-    /// Serves a read, at the latest at `deadline`.
-    pub fn read(&self, mut call: ClientCall, deadline: Instant) -> BoxFuture<'_, Result<Answer, CallError>> {
+    /// Renders the answer of one of AtomJump's scripts, at the latest at `deadline`.
+    pub fn render(
+        &self,
+        asker: Asker,
+        script: Script,
+        deadline: Instant,
+    ) -> BoxFuture<'_, Result<Answer, CallError>> {
         Box::pin(async move {
-            let mut asked = decoded(&mut call);
+            let mut asked = script.into_call(&asker.client);
             if let Some(answer) = render_plain(&asked) {
                 return Ok(answer);
             }
-            if !breakage::is_on(Breakage::UnfencedRead) {
+            if !Bug::UnfencedRead.is_on() {
                 self.log.fresh(deadline).await?;
             }
-            let forum = self.forum_of(&call);
+            let forum = self.forum_of(&asker);
             let shown = match (forum, older(&asked)) {
                 // Boxed: hardly one reader needs the room that it takes.
                 (Some(forum), Some(part)) => {
-                    Box::pin(self.show_older(&call, &mut asked, forum, part, deadline)).await
+                    Box::pin(self.show_older(&asker, &mut asked, forum, part, deadline)).await
                 }
-                _ => self.show(&call, &mut asked, forum, None, deadline).await,
+                _ => self.show(&asker, &mut asked, forum, None, deadline).await,
             };
             let was_closed = |forum| self.log.read(|state| state.was_closed(forum));
             match shown {
                 // In this moment: there is nothing in it any more, and nobody who could be asked for it.
                 Err(_) if forum.is_some_and(was_closed) => {
-                    self.show(&call, &mut asked, None, None, deadline).await
+                    self.show(&asker, &mut asked, None, None, deadline).await
                 }
                 // The page holds no messages. It loads, says what is wrong, and asks for them until a peer is back.
-                Err(CallError::NoPeer) if call.request.endpoint() == v1::Endpoint::ChatPage => {
-                    self.show(&call, &mut asked, None, None, deadline).await
+                Err(CallError::NoPeer) if asked.endpoint() == v1::Endpoint::ChatPage => {
+                    self.show(&asker, &mut asked, None, None, deadline).await
                 }
                 shown => shown.map(|answer| self.noting_losses(forum, answer)),
             }
@@ -81,35 +84,37 @@ impl Calls {
     /// Makes the list of what stands before a message, of so many at most.
     async fn show_older(
         &self,
-        call: &ClientCall,
+        asker: &Asker,
         asked: &mut Call,
         forum: ForumId,
         (before, limit): (MessageId, usize),
         deadline: Instant,
     ) -> Result<Answer, CallError> {
-        self.reads_in(asked, Some(forum));
-        let part = self.page(call, asked, forum, Some(before), limit, deadline).await?.map(Page::list);
-        match part {
-            Some(list) => Ok(list),
+        asked.set_place(Some(forum), self.log.now());
+        self.traffic.read(forum);
+        let newest = if asked.is_inclusive() { Bound::Included(before) } else { Bound::Excluded(before) };
+        let ip = asker.client.fake_ip();
+        match self.page(asker, &ip, forum, newest, limit, deadline).await? {
+            Some(page) => Ok(page.list(asked)),
             // Who may not read the forum is shown an empty list.
-            None => self.show(call, asked, Some(forum), None, deadline).await,
+            None => self.show(asker, asked, Some(forum), None, deadline).await,
         }
     }
 
     /// Makes the answer to a read, or to a write that is committed, from what is applied here.
     pub(super) async fn show(
         &self,
-        call: &ClientCall,
+        asker: &Asker,
         asked: &mut Call,
         forum: Option<ForumId>,
         receipt: Option<&v1::Receipt>,
         deadline: Instant,
     ) -> Result<Answer, CallError> {
         asked.set_place(forum, self.log.now());
-        if call.request.endpoint() == v1::Endpoint::ChatPage {
+        if asked.endpoint() == v1::Endpoint::ChatPage {
             // A desk's page has no forum, and its visitors must not meet.
             let is_assisted = self.log.read(|state| self.settings.assisted_forums.has(state, forum));
-            asked.set_assisted(is_assisted && call.forum.is_some());
+            asked.set_assisted(is_assisted && asker.forum.is_some());
             let has_owner =
                 forum.is_some_and(|forum| self.log.read(|state| owners::owner_of(state, forum).is_some()));
             asked.set_has_owner(has_owner);
@@ -119,7 +124,15 @@ impl Calls {
             self.traffic.shown(forum, receipt);
         }
         let render = |session: Session<'_>, view: &HubView<'_>| render(asked, session, receipt, view);
-        self.look(&call.request.session_id, call.from, forum, messages_shown(asked), deadline, render).await
+        self.look(
+            &asker.client.session_id,
+            asker.client.address,
+            forum,
+            messages_shown(asked),
+            deadline,
+            render,
+        )
+        .await
     }
 
     /// Makes something of a forum as it is applied here, for somebody who comes `from` there and needs so many of its newest

@@ -1,10 +1,10 @@
 //! Whether a session may read a forum, for whoever shows something of it.
 
-use std::sync::Arc;
+use std::{net::IpAddr, sync::Arc};
 
 use loop_atomjump::ReadView;
 use loop_hub_consensus::log::AgreedLog;
-use loop_hub_gateway::{CallError, ClientCall};
+use loop_hub_gateway::{CallError, Target};
 use loop_proto::{ids::ForumKey, sites::Denial, v1};
 use loop_raft_store::machine::sites::Kind;
 use tokio::time::Instant;
@@ -24,19 +24,23 @@ pub struct Readers {
 }
 
 impl Readers {
-    /// Returns a function that says whether the caller, or their IP address, is banned from the call's forum at that moment.
+    /// Returns a function that says whether a session, or the address that it comes `from`, is banned from a forum at that moment.
     /// Somebody who may no longer read the forum counts as banned.
-    pub fn ban_check(log: AgreedLog, call: ClientCall) -> impl Fn() -> bool + Send + Sync + 'static {
-        let name = call.forum_name().map(<[u8]>::to_vec);
-        let ClientCall { forum, from, request: v1::ClientRequest { session_id, .. }, .. } = call;
+    pub fn ban_check(
+        log: AgreedLog,
+        session_id: String,
+        from: IpAddr,
+        forum: Target,
+    ) -> impl Fn() -> bool + Send + Sync + 'static {
+        let Target { key, name, .. } = forum;
         move || {
             let now = log.now();
             log.read(|state| {
-                let opened = forum.and_then(|key| state.forum_by_key(key));
+                let opened = state.forum_by_key(key);
                 if opened.is_some() && Grant::of_session(state, &session_id, opened, now).1.is_none() {
                     return true;
                 }
-                let scope = forum.and_then(|forum| scope_of(state, forum, name.as_deref()));
+                let scope = scope_of(state, key, name.as_deref());
                 // Few sites have bans, and so few checks pay for the hash.
                 let Some(scope) = scope.filter(|scope| state.sites().usage(*scope, Kind::Ban).0 > 0) else {
                     return false;

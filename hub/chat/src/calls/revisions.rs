@@ -2,17 +2,14 @@
 
 use loop_atomjump::{Call, Given, Reviser, Revision, RevisionError, Session, restored};
 use loop_hub_consensus::log::ProposeError;
-use loop_hub_gateway::{CallError, ForumError, ReviseError, write::Write};
+use loop_hub_gateway::{CallError, ForumError, MessageError, write::Write};
 use loop_proto::{
     ids::MessageId,
     php_params::Params,
     uploads::UploadName,
     v1::{self, RejectionCode, command::Body},
 };
-use loop_raft_store::machine::{
-    HubState, level,
-    sites::{Entry, SiteRole, Value},
-};
+use loop_raft_store::machine::sites::{Entry, SiteRole, Value};
 use tokio::time::Instant;
 
 use super::{messages::Reader, parts::Calls, refused::not_agreed, write::Purpose};
@@ -32,7 +29,7 @@ impl Calls {
         write: &mut Write,
         (id, revision): (MessageId, Revision),
         deadline: Instant,
-    ) -> Result<(), ReviseError> {
+    ) -> Result<(), MessageError> {
         revision.check()?;
         // Rows may have any run of symbols, which earlier releases allowed, and in which words can be spelt.
         if matches!(&revision, Revision::React { emoji, is_on: true } if emojis::get(emoji).is_none()) {
@@ -40,9 +37,6 @@ impl Calls {
         }
         self.check_room(write)?;
         self.log.fresh(deadline).await.map_err(CallError::from)?;
-        if self.log.read(HubState::level) < level::CONVERSATIONS {
-            return Err(CallError::Upgrading.into());
-        }
         let forum = self.target_of(write).ok_or(RevisionError::NotFound)?;
         self.screen_revision(write, &revision, None)?;
         let request = write.client.request(write.action.endpoint());
@@ -57,9 +51,8 @@ impl Calls {
         let entered = self
             .enter(&write.client.session_id, write.client.address, Some(forum), 0, deadline, reviser)
             .await?;
-        let (reviser, grant) = entered
-            .and_then(|entered| entered.found.zip(entered.grant))
-            .ok_or(ReviseError::Forum(ForumError::ShutOut))?;
+        let (reviser, grant) =
+            entered.and_then(|entered| entered.found.zip(entered.grant)).ok_or(ForumError::ShutOut)?;
         self.revise_until_agreed((&*write, &reviser), (grant, id), &revision, deadline).await
     }
 
@@ -101,7 +94,7 @@ impl Calls {
         (grant, id): (Grant, MessageId),
         revision: &Revision,
         deadline: Instant,
-    ) -> Result<(), ReviseError> {
+    ) -> Result<(), MessageError> {
         let uploads: Vec<_> = match revision {
             Revision::Edit(text) => UploadName::all_in(text).iter().map(|name| name.to_wire()).collect(),
             Revision::React { .. } => Vec::new(),

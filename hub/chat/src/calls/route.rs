@@ -1,76 +1,140 @@
-//! Leads the visitors of a support desk to their own forums, and guests who have shown a link or a pass to their session in that site,
-//! before anything else looks at their calls.
+//! Routes reads, writes and logins before anything else looks at them.
+//!
+//! A visitor of a support desk is led to their own forum, and a guest who has shown a link or a pass to their session in that site.
 
 use loop_hub_gateway::{
-    CallError, ClientCall, SiteCall,
-    write::{SessionKind, Write},
+    AccountAction, AccountRequest, Asker, CallError, Client, Query, Read, SiteCall, Target, write::Write,
 };
-use loop_proto::{credentials::SITE, ids::ForumKey, sites::Scope, v1::Endpoint};
+use loop_proto::{ids::ForumKey, sites::Scope, v1::Endpoint};
 use loop_raft_store::machine::HubState;
 use tokio::time::Instant;
 
 use super::parts::Calls;
 use crate::access::{Resumed, Route, check_route, own_forum, weak_sessions};
 
+/// What a request touches, which decides how it is routed.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Subject {
+    /// It reads or changes messages, so it is refused where the chat is closed.
+    Messages,
+    /// It gets no messages. A page must load to say that its chat is closed.
+    Standing,
+    /// It is about an account or a password, which belong to the browser's own session and not to a resumed one.
+    Credentials,
+}
+
+impl Subject {
+    const fn of_script(endpoint: Endpoint) -> Self {
+        use Endpoint::{ChatPage, ClearPass, ClearPassPhone, Confirm, LoggedStatus, Logout, Session};
+        match endpoint {
+            ChatPage | ClearPass | ClearPassPhone | LoggedStatus | Session => Self::Standing,
+            Confirm | Logout => Self::Credentials,
+            _ => Self::Messages,
+        }
+    }
+}
+
 impl Calls {
-    /// Changes the session and the forum of a call where its site has others for this visitor, and refuses it where its chat is closed.
-    pub async fn route(&self, call: &mut ClientCall, deadline: Instant) -> Result<(), CallError> {
-        let Some(forum) = call.forum else { return Ok(()) };
-        let named =
-            ["passcode", "uniqueFeedbackId"].into_iter().filter_map(|field| call.params.non_empty(field));
-        // Most names are of no site, and then none is hashed again.
-        let has_prefix = named.into_iter().any(|name| Scope::of_prefix(name).is_some());
-        let endpoint = call.request.endpoint();
-        let route = Route {
-            endpoint,
-            has_weak_session: call.has_weak_session(),
-            forum,
-            named_site: has_prefix.then(|| call.forum_name().and_then(Scope::of_prefix)).flatten(),
-            stated_site: call.params.get(SITE),
-            session_id: &mut call.request.session_id,
-        };
-        let own_forum = self.follow_route(route, deadline).await?;
-        match own_forum {
-            // The page keeps the name that it was asked for, because only its script knows the session.
-            Some(_) if endpoint == Endpoint::ChatPage => call.forum = None,
-            Some(name) => call.set_forum(&name),
-            None => {}
-        }
-        Ok(())
-    }
-
-    /// Does the same for a write.
-    pub(super) async fn route_write(&self, write: &mut Write, deadline: Instant) -> Result<(), CallError> {
-        let route = Route {
-            endpoint: write.action.endpoint(),
-            has_weak_session: write.client.session_kind == SessionKind::Weak,
-            forum: write.forum.key,
-            named_site: write.forum.name.as_deref().and_then(Scope::of_prefix),
-            stated_site: write.client.stated_site.as_deref(),
-            session_id: &mut write.client.session_id,
-        };
-        let own_forum = self.follow_route(route, deadline).await?;
-        if let Some(name) = own_forum {
-            write.forum.redirect(&name);
-        }
-        Ok(())
-    }
-
-    /// Checks a route. Returns the name of the visitor's own forum if the route leads to a support desk.
-    async fn follow_route(
+    /// Routes a read, and refuses it if its chat is closed.
+    pub async fn route_read(
         &self,
-        mut route: Route<'_>,
+        Read { asker, query }: &mut Read,
+        deadline: Instant,
+    ) -> Result<(), CallError> {
+        match query {
+            // These ask about the client's own session, or about several forums, each of which is routed when it is counted.
+            Query::Identity | Query::HasSession | Query::IsUser { .. } | Query::Counts(_) => {}
+            Query::Script(script, _) => {
+                match self.route_asker(asker, Subject::of_script(script.endpoint), deadline).await? {
+                    // The page keeps the name that it was asked for, because only its script knows the session.
+                    Some(_) if script.endpoint == Endpoint::ChatPage => asker.forum = None,
+                    Some(name) => script.redirect(&name),
+                    None => {}
+                }
+            }
+            query => {
+                if let Query::Unread { reader, .. } = query {
+                    asker.client.session_id.clone_from(reader);
+                }
+                self.route_asker(asker, Subject::Messages, deadline).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Routes one of several forums that are counted. One that is closed is left out, because it must not empty a whole index page.
+    pub(super) async fn route_counted(
+        &self,
+        client: &Client,
+        mut forum: Target,
+        deadline: Instant,
+    ) -> Result<Asker, CallError> {
+        let mut client = client.clone();
+        match self.route(&mut client, &mut forum, Subject::Messages, deadline).await {
+            Ok(_) => Ok(Asker { client, forum: Some(forum) }),
+            Err(CallError::Refused(_)) => Ok(Asker { client, forum: None }),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Routes a write, and refuses it if its chat is closed.
+    pub(super) async fn route_write(&self, write: &mut Write, deadline: Instant) -> Result<(), CallError> {
+        self.route(&mut write.client, &mut write.forum, Subject::Messages, deadline).await.map(drop)
+    }
+
+    /// Routes a request about an account.
+    pub async fn route_account(
+        &self,
+        request: &mut AccountRequest,
+        deadline: Instant,
+    ) -> Result<(), CallError> {
+        let subject = match request.action {
+            AccountAction::Standing | AccountAction::ResetPassword(_) => Subject::Standing,
+            AccountAction::Options(..) | AccountAction::LogOut | AccountAction::LogOutByKey(_) => {
+                Subject::Credentials
+            }
+        };
+        self.route_asker(&mut request.asker, subject, deadline).await.map(drop)
+    }
+
+    async fn route_asker(
+        &self,
+        asker: &mut Asker,
+        subject: Subject,
         deadline: Instant,
     ) -> Result<Option<String>, CallError> {
-        let own_forum = match route.named_site {
-            Some(site) => self.lead(&mut route, site, deadline).await?,
-            None if route.stated_site.is_none() => return Ok(None),
+        let Some(forum) = &mut asker.forum else { return Ok(None) };
+        self.route(&mut asker.client, forum, subject, deadline).await
+    }
+
+    /// Replaces the session and the forum where a site has others for this visitor. Returns the new name of the forum, if it has one.
+    async fn route(
+        &self,
+        client: &mut Client,
+        forum: &mut Target,
+        subject: Subject,
+        deadline: Instant,
+    ) -> Result<Option<String>, CallError> {
+        let named_site = forum.name.as_deref().and_then(Scope::of_prefix);
+        let own_forum = match named_site {
+            Some(site) => self.lead(client, forum.key, site, subject, deadline).await?,
+            None if client.stated_site.is_none() => return Ok(None),
             None => None,
         };
         if let Some(name) = &own_forum {
-            route.forum = ForumKey::of_name(name.as_bytes());
+            forum.redirect(name);
+        }
+        if subject != Subject::Messages {
+            return Ok(own_forum);
         }
 
+        let route = Route {
+            session_id: &client.session_id,
+            has_weak_session: client.has_weak_session(),
+            forum: forum.key,
+            named_site,
+            stated_site: client.stated_site.as_deref(),
+        };
         let now = self.log.now();
         let check = || self.log.read(|state| check_route(state, &route, now));
         if check().is_err() {
@@ -89,11 +153,13 @@ impl Calls {
 
     async fn lead(
         &self,
-        route: &mut Route<'_>,
+        client: &mut Client,
+        forum: ForumKey,
         site: Scope,
+        subject: Subject,
         deadline: Instant,
     ) -> Result<Option<String>, CallError> {
-        let session_id = &*route.session_id;
+        let session_id = &client.session_id;
         let resumed_key = |state: &HubState| Resumed::of(state, site, session_id).map(|resumed| resumed.key);
         // A conversation stays where it is. Anything else may have changed a moment ago, through another hub.
         let look = |state: &HubState| {
@@ -107,12 +173,11 @@ impl Calls {
             Box::pin(self.log.fresh(deadline)).await?;
             resumed = self.log.read(resumed_key);
         }
-        // Accounts and passwords are the business of the browser's own session.
-        if !matches!(route.endpoint, Endpoint::Confirm | Endpoint::Logout)
+        if subject != Subject::Credentials
             && let Some(resumed) = resumed
         {
-            *route.session_id = resumed;
+            client.session_id = resumed;
         }
-        Ok(self.log.read(|state| own_forum(state, site, route.session_id.as_str(), Some(route.forum))))
+        Ok(self.log.read(|state| own_forum(state, site, &client.session_id, Some(forum))))
     }
 }

@@ -9,11 +9,11 @@ use std::{collections::VecDeque, net::IpAddr, time::Duration};
 use data_encoding::HEXLOWER;
 use futures::future::BoxFuture;
 use loop_atomjump::{
-    Answer, Call, Session,
+    Answer, Session,
     encryption::has_recipient,
     find::{FoundPage, Search, Sought, Wanted},
 };
-use loop_hub_gateway::{AccessRefusal, CallError, ClientCall, ForumError, MessageError};
+use loop_hub_gateway::{AccessRefusal, Asker, CallError, ForumError, MessageError, Script};
 use loop_net::turns::{Turn, Turns};
 use loop_proto::{
     ids::{ForumId, PeerId},
@@ -26,11 +26,7 @@ use prost::Message;
 use sha2::{Digest, Sha224, Sha256};
 use tokio::time::Instant;
 
-use super::{
-    descriptions::Origin,
-    parts::{Calls, decoded},
-    read::Entered,
-};
+use super::{descriptions::Origin, parts::Calls, read::Entered};
 use crate::{
     access::Grant,
     windows::{CheckedRow, HubView, LOADED_MESSAGES, Source, Walk},
@@ -133,24 +129,24 @@ impl Calls {
     /// Serves a search, at the latest at `deadline`.
     pub fn search(
         &self,
-        mut call: ClientCall,
+        asker: Asker,
+        script: Script,
         deadline: Instant,
     ) -> BoxFuture<'_, Result<Answer, CallError>> {
         Box::pin(async move {
-            let mut asked = decoded(&mut call);
-            let wanted = match Wanted::of(&asked) {
+            let wanted = match Wanted::of(&script.into_call(&asker.client)) {
                 Ok(wanted) => wanted,
                 Err(refusal) => return Ok(refusal),
             };
             self.log.fresh(deadline).await?;
-            let forum = self.forum_of(&call);
-            self.reads_in(&mut asked, forum);
+            let forum = self.reads_in(&asker);
+            let ip = asker.client.fake_ip();
             let was_closed = |forum| self.log.read(|state| state.was_closed(forum));
-            let found = self.find(&call, (&asked, &wanted), forum, deadline).await;
+            let found = self.find(&asker, &ip, &wanted, forum, deadline).await;
             let found = match found {
                 // In this moment: there is nothing in it any more.
                 Err(_) if forum.is_some_and(was_closed) => {
-                    self.find(&call, (&asked, &wanted), None, deadline).await
+                    self.find(&asker, &ip, &wanted, None, deadline).await
                 }
                 found => found,
             };
@@ -174,21 +170,20 @@ impl Calls {
     /// The same search with typed messages: the wanted page, and then those that it names.
     pub fn search_pages(
         &self,
-        mut call: ClientCall,
+        asker: Asker,
         wanted: Wanted,
         deadline: Instant,
     ) -> BoxFuture<'_, Result<Vec<v1::SearchPage>, MessageError>> {
         Box::pin(async move {
-            let mut asked = decoded(&mut call);
             self.log.fresh(deadline).await.map_err(CallError::from)?;
-            let forum = self.forum_of(&call);
-            self.reads_in(&mut asked, forum);
+            let forum = self.reads_in(&asker);
+            let ip = asker.client.fake_ip();
             let search =
-                self.find(&call, (&asked, &wanted), forum, deadline).await?.ok_or(ForumError::ShutOut)?;
+                self.find(&asker, &ip, &wanted, forum, deadline).await?.ok_or(ForumError::ShutOut)?;
             let (found, mut pages) = (Vec::from_iter(search.pages()), Vec::new());
             for FoundPage { rows, more, unsearched, .. } in found {
                 pages.push(v1::SearchPage {
-                    messages: self.describe(Origin::of(&call, deadline), rows).await?,
+                    messages: self.describe(Origin::of(&asker, deadline), rows).await?,
                     more,
                     unsearched,
                     next: Vec::new(),
@@ -201,13 +196,14 @@ impl Calls {
     /// `None`: the caller is shut out.
     async fn find<'a>(
         &self,
-        call: &ClientCall,
-        (asked, wanted): (&'a Call, &'a Wanted),
+        asker: &Asker,
+        ip: &'a str,
+        wanted: &'a Wanted,
         forum: Option<ForumId>,
         deadline: Instant,
     ) -> Result<Option<Search<'a>>, CallError> {
         let begin = |session: Session<'_>, view: &HubView<'_>| {
-            let mut search = Search::begin(asked, wanted, session, view);
+            let mut search = Search::begin(ip, wanted, session, view);
             if !view.is_verified {
                 search.give_up();
             }
@@ -217,11 +213,12 @@ impl Calls {
                 .for_each(|message| search.take(message));
             Ok(search)
         };
-        let entered =
-            self.enter(&call.request.session_id, call.from, forum, LOADED_MESSAGES, deadline, begin).await?;
+        let entered = self
+            .enter(&asker.client.session_id, asker.client.address, forum, LOADED_MESSAGES, deadline, begin)
+            .await?;
         let Some(Entered { found: mut search, grant, floor }) = entered else { return Ok(None) };
         if let Some(below) = grant.zip(floor).filter(|_| !search.is_over()) {
-            self.find_below(&mut search, wanted, below, (call.from, deadline)).await;
+            self.find_below(&mut search, wanted, below, (asker.client.address, deadline)).await;
         }
         Ok(Some(search))
     }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use loop_atomjump::Answer;
 use loop_hub_gateway::{
-    CallError, ClientCall, ForumError, MessageError, Sent,
+    Asker, CallError, ForumError, MessageError, Script, Sent,
     write::{Action, Write},
 };
 use loop_net::traces::Span;
@@ -17,7 +17,7 @@ use loop_raft_store::machine::{HubState, deletions::WITHDRAWN, level};
 use tokio::time::{Instant, sleep};
 
 use super::{
-    parts::{Calls, decoded},
+    parts::Calls,
     repeats,
     write::{Committed, Purpose},
 };
@@ -55,16 +55,20 @@ impl Calls {
         })
     }
 
-    /// Commits a write that has come by a PHP route. `call` only says how the forum is shown afterwards.
+    /// Commits a write that has come by a PHP route, and renders that route's answer.
     pub fn submit_and_show(
         &self,
         mut write: Write,
-        call: ClientCall,
+        script: Script,
         deadline: Instant,
     ) -> BoxFuture<'_, Result<Answer, CallError>> {
         Box::pin(async move {
             self.route_write(&mut write, deadline).await?;
-            self.commit_and_show(&mut write, call, deadline).await
+            self.check_room(&write)?;
+            let span = self.traced(&write);
+            let answer = self.commit_and_show(write, script, deadline).await;
+            span.end(&answer);
+            answer
         })
     }
 
@@ -83,12 +87,12 @@ impl Calls {
     /// Gives a post its identity of version 1 while such hubs may get a retry, or if an earlier attempt has had that identity.
     async fn choose_identity(&self, write: &mut Write, deadline: Instant) -> Result<(), CallError> {
         let Some(former) = write.v1_identity.take() else { return Ok(()) };
-        if self.log.read(HubState::level) < level::SAFE_DEFAULTS {
+        if self.log.read(HubState::level) < level::RELEASE_2_0 {
             // Another hub may know already that the upgrade is over.
             Box::pin(self.log.fresh(deadline)).await?;
         }
         let is_needed = self.log.read(|state| {
-            state.level() < level::SAFE_DEFAULTS
+            state.level() < level::RELEASE_2_0
                 || state.has_request(former.request_id)
                 || repeats::held(state, write, former.request_id).is_some()
         });
@@ -99,11 +103,7 @@ impl Calls {
         Ok(())
     }
 
-    pub(super) async fn submit_post(
-        &self,
-        write: &mut Write,
-        deadline: Instant,
-    ) -> Result<Sent, MessageError> {
+    async fn submit_post(&self, write: &mut Write, deadline: Instant) -> Result<Sent, MessageError> {
         if is_notice(write)
             && let Some(id) = Box::pin(self.renew_notice(write, deadline)).await
         {
@@ -117,7 +117,7 @@ impl Calls {
     }
 
     /// Commits a post, unless an earlier attempt has done so.
-    pub(super) async fn publish(
+    async fn publish(
         &self,
         write: &mut Write,
         original: &Original,
@@ -149,7 +149,7 @@ impl Calls {
     }
 
     fn receipt_of(&self, write: &Write) -> Option<v1::Receipt> {
-        self.log.read(|state| state.receipt(write.request_id).filter(|_| state.level() >= level::OUTBOX))
+        self.log.read(|state| state.receipt(write.request_id))
     }
 
     /// Deletes a message or hides a typing notice. Like AtomJump, it also succeeds if that changes nothing.
@@ -173,60 +173,49 @@ impl Calls {
         committed
     }
 
-    pub(super) async fn commit_and_show(
+    async fn commit_and_show(
         &self,
-        write: &mut Write,
-        call: ClientCall,
+        mut write: Write,
+        script: Script,
         deadline: Instant,
     ) -> Result<Answer, CallError> {
-        self.check_room(write)?;
-        let span = self.traced(write);
-        let lists_messages = write.post().is_some() && call.params.get("remoteapp") == Some(b"true");
+        let lists_messages = write.post().is_some() && script.params.get("remoteapp") == Some(b"true");
         let purpose = if lists_messages { Purpose::List } else { Purpose::Outcome };
-        let answer = async {
-            let original = self.resolve(write, deadline).await?;
-            let committed = self.commit(write, &original, purpose, deadline).await?;
-            self.show_outcome(write, call, committed, deadline).await
-        };
-        let answer = answer.await;
-        span.end(&answer);
-        answer
+        let original = self.resolve(&mut write, deadline).await?;
+        let committed = self.commit(&mut write, &original, purpose, deadline).await?;
+        self.show_outcome(write, script, committed, deadline).await
     }
 
-    /// Renders AtomJump's answer to a write.
+    /// Renders AtomJump's answer to a write, for the session that has written. Routing may have replaced the browser's own.
     async fn show_outcome(
         &self,
-        write: &Write,
-        mut call: ClientCall,
+        write: Write,
+        script: Script,
         committed: Committed,
         deadline: Instant,
     ) -> Result<Answer, CallError> {
-        // The forum is shown to the session that has written, which routing may have replaced.
-        call.request.session_id.clone_from(&write.client.session_id);
-        let mut asked = decoded(&mut call);
+        let asker = Asker { client: write.client, forum: Some(write.forum) };
+        let mut asked = script.into_call(&asker.client);
         let (forum, mut receipt) = match committed {
             Committed::Answered(forum, receipt) => (forum, receipt),
-            Committed::Nothing(forum) => return self.show(&call, &mut asked, forum, None, deadline).await,
+            Committed::Nothing(forum) => return self.show(&asker, &mut asked, forum, None, deadline).await,
             Committed::Held => {
                 // AtomJump's pages take this as an answer, and do not send the message again.
-                let receipt = v1::Receipt {
-                    status: ACCEPTED,
-                    sid_json: Some("false".to_owned()),
-                    lid: write.msg_id.clone(),
-                };
+                let receipt =
+                    v1::Receipt { status: ACCEPTED, sid_json: Some("false".to_owned()), lid: write.msg_id };
                 let shown =
-                    self.show(&call, &mut asked, self.target_of(write), Some(&receipt), deadline).await;
+                    self.show(&asker, &mut asked, self.forum_of(&asker), Some(&receipt), deadline).await;
                 return Ok(Answer { status: ACCEPTED, ..shown.map_err(|_| Denial::Held)? });
             }
         };
         // A page finds its unsent message by this echo, which the log does not keep for a withdrawn post.
         if receipt.status == WITHDRAWN {
-            receipt.lid.clone_from(&write.msg_id);
+            receipt.lid = write.msg_id;
         }
 
         // The write is committed, so it must not be reported as failed. A hub that has just started needs time to find the peers.
         loop {
-            match self.show(&call, &mut asked, Some(forum), Some(&receipt), deadline).await {
+            match self.show(&asker, &mut asked, Some(forum), Some(&receipt), deadline).await {
                 Ok(answer) => return Ok(answer),
                 Err(_) if Instant::now() + SHOW_AGAIN < deadline => sleep(SHOW_AGAIN).await,
                 Err(_) => return Err(CallError::Pending),

@@ -2,14 +2,11 @@
 
 use futures::future::BoxFuture;
 use loop_atomjump::{Session, Unread, UnreadCounter};
-use loop_hub_gateway::{AccessRefusal, CallError, ClientCall};
+use loop_hub_gateway::{AccessRefusal, Asker, CallError};
 use loop_raft_store::machine::HubState;
 use tokio::time::Instant;
 
-use super::{
-    parts::{Calls, decoded},
-    read::Entered,
-};
+use super::{parts::Calls, read::Entered};
 use crate::windows::{HubView, LISTED_MESSAGES, LOADED_MESSAGES, Missing, Walk};
 
 /// Returns a marker with the date that its message has now, which is earlier if the hubs' clocks were ahead then.
@@ -24,7 +21,7 @@ impl Calls {
     /// Counts behind the second and id in `marker`. `may_ask` tells before each page whether the reader can pay for it.
     pub fn unread<'a>(
         &'a self,
-        mut call: ClientCall,
+        asker: Asker,
         marker: (u64, u32),
         may_ask: impl Fn() -> bool + Send + 'a,
         deadline: Instant,
@@ -32,12 +29,11 @@ impl Calls {
         Box::pin(async move {
             let none = Unread { is_complete: true, ..Unread::default() };
             self.log.fresh(deadline).await?;
-            let Some(forum) = self.forum_of(&call) else { return Ok(none) };
+            let Some(forum) = self.forum_of(&asker) else { return Ok(none) };
             let marker = self.log.read(|state| with_true_date(state, marker));
-            let mut asked = decoded(&mut call);
-            asked.set_place(Some(forum), self.log.now());
+            let ip = asker.client.fake_ip();
             let begin = |session: Session<'_>, view: &HubView<'_>| {
-                let begun = UnreadCounter::begin(&asked, session, view, marker).zip(view.window);
+                let begun = UnreadCounter::begin(&ip, session, view, marker).zip(view.window);
                 Ok::<_, Missing>(begun.map(|(mut counter, window)| {
                     counter.recognise(window.active_before(None));
                     for message in window.active_before(None) {
@@ -55,7 +51,7 @@ impl Calls {
                 known.is_none_or(|known| known.between(marker, None).any(|one| one.place() > marker));
             let messages = if has_missed { LOADED_MESSAGES } else { LISTED_MESSAGES };
             let entered = self
-                .enter(&call.request.session_id, call.from, Some(forum), messages, deadline, begin)
+                .enter(&asker.client.session_id, asker.client.address, Some(forum), messages, deadline, begin)
                 .await?;
             let entered = entered.ok_or(AccessRefusal::ShutOut)?;
             let Entered { found: Some(mut counter), grant: Some(grant), floor } = entered else {
@@ -63,7 +59,8 @@ impl Calls {
             };
             let mut has_all = true;
             if let Some(floor) = floor {
-                let mut older = Walk::down(&self.windows, grant, floor).for_client(call.from, deadline);
+                let mut older =
+                    Walk::down(&self.windows, grant, floor).for_client(asker.client.address, deadline);
                 // Without peers, the answer says that there may be more.
                 while !counter.is_over()
                     && !older.is_over()

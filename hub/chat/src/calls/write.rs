@@ -3,10 +3,7 @@
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use futures::join;
-use loop_atomjump::{
-    Call, Given, TextRules, names_recipient,
-    post::{Post, Recipient},
-};
+use loop_atomjump::{Call, Given, TextRules, names_recipient, post::Recipient};
 use loop_hub_consensus::log::ProposeError;
 use loop_hub_gateway::{
     AccessRefusal, CallError,
@@ -19,7 +16,7 @@ use loop_proto::{
     uploads::UploadName,
     v1::{self, RejectionCode, command},
 };
-use loop_raft_store::machine::{Exclusion, HubState, Principal, level, receipts};
+use loop_raft_store::machine::{Exclusion, HubState, Principal, receipts};
 use prost::Message;
 use tokio::time::{Instant, timeout_at};
 
@@ -126,8 +123,6 @@ impl Calls {
         }
 
         let pictures = &write.post().map(|post| UploadName::all_in(&post.text)).unwrap_or_default();
-        // From that level on, the log takes the pictures from the message itself.
-        let are_kept_apart = self.log.read(HubState::level) < level::PICTURES_OF_MESSAGES;
         let mut place = self.waiters.register(write.request_id);
         let (forum, appended) =
             match self.screen_and_append(write, original, approved, pictures, deadline).await? {
@@ -146,13 +141,9 @@ impl Calls {
                 self.windows.prepare_for(forum, &Need::of(LISTED_MESSAGES), deadline).await;
             }
         };
-        let kept = async {
-            if are_kept_apart { self.keep_pictures(forum, pictures, deadline).await } else { Ok(()) }
-        };
-        let (receipt, (), kept) = join!(self.wait(&mut place, forum, is_answered, deadline), prepared, kept);
+        let (receipt, ()) = join!(self.wait(&mut place, forum, is_answered, deadline), prepared);
         drop(place);
         let receipt = receipt?;
-        kept?;
 
         if let Action::Delete(id) = write.action {
             Box::pin(self.check_deleted(forum, id, deadline)).await?;
@@ -182,8 +173,7 @@ impl Calls {
         }
     }
 
-    /// Has pictures stay that the message names. It is in the log by now and will be there, if only once a peer returns; whoever is not
-    /// told so sends it again, and this is tried again.
+    /// Keeps the images of a held message. The log takes those of a published one from the message itself.
     async fn keep_pictures(
         &self,
         forum: ForumId,
@@ -196,7 +186,7 @@ impl Calls {
         let uploads = pictures.iter().map(|name| name.to_wire()).collect();
         let keep = command::Body::KeepUpload(v1::KeepUpload { forum_id: forum.get(), uploads });
         match self.log.propose(keep, deadline.saturating_duration_since(Instant::now())).await {
-            // Refused: there are no such pictures in this group yet, or the forum is gone again.
+            // The log refuses this if the forum is gone again.
             Ok(()) | Err(ProposeError::Rejected(_)) => Ok(()),
             Err(_) => Err(CallError::Pending),
         }
@@ -211,8 +201,6 @@ impl Calls {
         pictures: &BTreeSet<UploadName>,
         deadline: Instant,
     ) -> Result<Appending, CallError> {
-        // A post that the hubs cannot store yet is not held either, and opens no forum.
-        text_rules(self.log.read(HubState::level), write.post())?;
         for _ in 0..APPENDS_MAX {
             if write.opens().is_none() {
                 self.log.fresh(deadline).await?;
@@ -245,9 +233,7 @@ impl Calls {
             if known.is_none() && approved.is_none() && self.is_shut_out(write, deadline).await? {
                 return Ok(Appending::Nothing(Some(forum)));
             }
-            // The level may have risen meanwhile, and only the newer rules can be drafted.
-            let rules = text_rules(self.log.read(HubState::level), write.post())?;
-            let encoded = self.encode(write, forum, rules, pictures);
+            let encoded = self.encode(write, forum, pictures);
             if let Some(appended) = self.append(encoded, sender, deadline).await? {
                 return Ok(Appending::Appended(forum, appended));
             }
@@ -291,15 +277,9 @@ impl Calls {
     }
 
     /// Turns a screened write into its task. Nothing changes the write after this step.
-    fn encode(
-        &self,
-        write: &Write,
-        forum: ForumId,
-        text_rules: u32,
-        pictures: &BTreeSet<UploadName>,
-    ) -> Encoded {
+    fn encode(&self, write: &Write, forum: ForumId, pictures: &BTreeSet<UploadName>) -> Encoded {
         let (mut request, params) = write.encode();
-        request.text_rules = text_rules;
+        request.text_rules = TextRules::NEWEST;
         // A peer deletes another author's message only for a moderator, so an heir gets that right for this one message.
         request.moderates = write.is_by_heir || self.acts_as_moderator(forum, write);
         Encoded {
@@ -375,7 +355,7 @@ impl Calls {
             // A post needs these rights only where not everybody may write.
             let matters =
                 write.post().is_none() || state.forum(forum).is_some_and(|forum| !forum.access.is_writable);
-            matters && state.level() >= level::MODERATION && state.moderates(&write.client.session_id, forum)
+            matters && state.moderates(&write.client.session_id, forum)
         };
         !write.client.is_foreign && self.log.read(moderates)
     }
@@ -408,28 +388,6 @@ enum Appending {
     Nothing(Option<ForumId>),
     /// It waits for approval.
     Held,
-}
-
-/// The newest rules that all hubs know. The earlier ones cut a message, so one that the chat page of those hubs would not send waits.
-fn text_rules(agreed_level: u32, post: Option<&Post>) -> Result<u32, CallError> {
-    // A hub that knows no replies would take a peer's annotation for a lie.
-    if agreed_level < level::CONVERSATIONS && post.is_some_and(|post| post.reply_to.is_some()) {
-        return Err(CallError::Upgrading);
-    }
-    match agreed_level {
-        level::PUSH.. => return Ok(TextRules::NEWEST),
-        level::COMPLETE_TEXT.. => return Ok(2),
-        _ => {}
-    }
-    let name = post.map_or(0, |post| post.name.chars().count()).max("Anon 07".len());
-    let message = post.map_or("", |post| post.text.as_str());
-    let chars = message.chars().count();
-    let escaped = message.matches(['<', '&']).count();
-    // Their columns have 512 and 1,024 characters, and the markup has the name three times.
-    match chars + name <= 507 && chars + 4 * escaped + 3 * name <= 874 {
-        true => Ok(u32::from(agreed_level >= level::TYPED_TEXT)),
-        false => Err(CallError::TOO_LONG_UNTIL_UPGRADE),
-    }
 }
 
 fn not_appended(error: &ProposeError) -> CallError {

@@ -14,7 +14,7 @@ use loop_hub_consensus::{
     raft::HubRaftNode,
 };
 use loop_proto::{
-    breakage::{self, Breakage},
+    breakage::Bug,
     ids::{ForumId, ForumKey},
     problems::Action,
     v1::{self, erasure_step::Step},
@@ -81,7 +81,7 @@ impl Work for Erasure<'_> {
 
 impl Erasure<'_> {
     async fn resume(&mut self) -> Result<(), Failure> {
-        if breakage::is_on(Breakage::PurgeNotResumed) {
+        if Bug::PurgeNotResumed.is_on() {
             return Ok(());
         }
         let calls = self.calls;

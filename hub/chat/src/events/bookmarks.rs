@@ -9,7 +9,7 @@ use futures::{
 };
 use loop_atomjump::{Followed, Page, Session, follow};
 use loop_hub_consensus::log::AgreedLog;
-use loop_hub_gateway::{self as gateway, CallError, ClientCall, EventCursor, ForumError};
+use loop_hub_gateway::{self as gateway, Asker, CallError, EventCursor, ForumError};
 use loop_proto::v1;
 use loop_raft_store::machine::HubState;
 use tokio::time::Instant;
@@ -33,23 +33,24 @@ struct Program {
 
 impl Calls {
     /// Where the changes after a bookmark begin.
-    pub fn cursor_of(&self, after: Option<&v1::Bookmark>) -> Option<EventCursor> {
+    pub(super) fn cursor_of(&self, after: Option<&v1::Bookmark>) -> Option<EventCursor> {
         after.and_then(|after| self.log.read(|state| cursor_of(state, after)))
     }
 
     /// What has happened since `after`, or happens from now on.
     pub fn follow(
         self: Arc<Self>,
-        call: ClientCall,
+        asker: Asker,
         after: Option<v1::Bookmark>,
         deadline: Instant,
     ) -> BoxFuture<'static, Result<gateway::Followed, ForumError>> {
         Box::pin(async move {
-            let Some(key) = call.forum else { return Ok(stream::empty().boxed()) };
+            let Some(key) = asker.forum_key() else { return Ok(stream::empty().boxed()) };
             self.log.fresh(deadline).await.map_err(CallError::from)?;
             let cursor = self.cursor_of(after.as_ref());
-            self.forum_of(&call).inspect(|forum| self.traffic.read(*forum));
-            let (follower, followed) = (ForumFollower::new(self, key, call, cursor), Followed::after(after));
+            self.reads_in(&asker);
+            let follower = ForumFollower::new(self, key, asker, cursor);
+            let followed = Followed::after(after);
             let mut program = Program { follower, followed, bookmark: v1::Bookmark::default() };
             let batch = program.follower.look(deadline).await?;
             let first = program.event(&batch, deadline).await?;
@@ -61,7 +62,7 @@ impl Calls {
     }
 }
 
-/// A client of an earlier release may have dropped the cursor, and gets all since its second.
+/// A client may have dropped the cursor, and gets all since its second.
 fn cursor_of(state: &HubState, after: &v1::Bookmark) -> Option<EventCursor> {
     let by_time = || {
         let (mut before, mut last) = (state.trimmed_through(), state.newest());
@@ -108,17 +109,16 @@ impl Follower for Program {
 impl Program {
     /// The next new messages, and the changes in `batch`.
     async fn event(&mut self, batch: &Batch, deadline: Instant) -> Result<v1::WatchEvent, ForumError> {
-        let ForumFollower { calls, key, session_id, from, asked, cursor, .. } = &mut *self.follower;
+        let ForumFollower { calls, key, session_id, from, ip, cursor, .. } = &mut *self.follower;
         let forum = calls.log.read(|state| state.forum_by_key(*key));
         let now = calls.log.now();
-        asked.set_place(forum, now);
         let (_, grant) = calls.log.read(|state| Grant::of_session(state, session_id, forum, now));
         let (rows, is_whole) = changed_rows(calls, grant, batch, deadline).await;
-        let (asked, before) = (&*asked, &self.followed);
+        let before = &self.followed;
         let look = |session: Session<'_>, view: &HubView<'_>| {
-            let mut changed = Page::begin(asked, session, view, rows.len());
+            let mut changed = Page::begin(ip, session, view, rows.len());
             rows.iter().for_each(|row| changed.take(row));
-            Ok((follow(asked, session, view, before)?, changed.values()))
+            Ok((follow(ip, now.seconds(), session, view, before)?, changed.values()))
         };
         let entered = calls.enter(session_id, *from, forum, LOADED_MESSAGES, deadline, look).await?;
         let ((followed, news), mut changed) = entered.ok_or(ForumError::ShutOut)?.found;

@@ -10,12 +10,12 @@ use futures::{
     future::{BoxFuture, OptionFuture},
     stream,
 };
-use loop_atomjump::{Call, ForumWindow, ReadView, Session, Viewer, viewer};
+use loop_atomjump::{ForumWindow, ReadView, Session, Viewer, viewer};
 use loop_hub_consensus::log::AgreedLog;
 use loop_hub_fleet::mesh::company::Seat;
-use loop_hub_gateway::{CallError, ClientCall, EventCursor, Events, ForumError, MessageError, SharedEvent};
+use loop_hub_gateway::{Asker, CallError, EventCursor, Events, ForumError, MessageError, Query, SharedEvent};
 use loop_proto::{
-    breakage::{self, Breakage},
+    breakage::Bug,
     ids::{ForumId, ForumKey},
     v1,
 };
@@ -32,7 +32,7 @@ use super::{
 };
 use crate::{
     access::Grant,
-    calls::{Calls, Origin, decoded},
+    calls::{Calls, Origin},
     describe::{Describer, people_of},
     sites::status_of,
     watchers::{
@@ -54,7 +54,8 @@ pub(super) struct ForumFollower {
     pub key: ForumKey,
     pub session_id: String,
     pub from: IpAddr,
-    pub asked: Call,
+    /// The fake address of the session.
+    pub ip: String,
     /// `None` only before the first look.
     pub cursor: Option<EventCursor>,
     group_id: u64,
@@ -119,8 +120,13 @@ struct Found {
 }
 
 impl Calls {
-    /// Whether a reader who comes with this cursor may cost a long walk through the log.
-    pub fn is_far_behind(&self, cursor: Option<EventCursor>) -> bool {
+    /// Returns whether a query follows a forum from so far back that it may cost a long walk through the log.
+    pub fn is_far_behind(&self, query: &Query) -> bool {
+        let cursor = match query {
+            Query::Events { cursor, .. } => *cursor,
+            Query::Follow(after) => self.cursor_of(after.as_ref()),
+            _ => None,
+        };
         cursor.is_some_and(|cursor| {
             self.log.read(HubState::newest).saturating_sub(cursor.record) > CHEAP_REPLAY_MAX
         })
@@ -129,16 +135,16 @@ impl Calls {
     /// What has changed since `cursor`, and from then on what changes, until this hub cannot know that any more.
     pub fn events(
         self: Arc<Self>,
-        call: ClientCall,
+        asker: Asker,
         cursor: Option<EventCursor>,
         seat: Option<u64>,
         deadline: Instant,
     ) -> BoxFuture<'static, Result<Events, MessageError>> {
         Box::pin(async move {
-            let key = call.forum.ok_or(MessageError::NotFound("forum must name a forum"))?;
+            let key = asker.forum_key().ok_or(MessageError::NotFound("forum must name a forum"))?;
             self.log.fresh(deadline).await.map_err(CallError::from)?;
-            let same_user = SameUser::new(&self.log, &call.request.session_id);
-            let mut follower = ForumFollower::new(self, key, call, cursor);
+            let same_user = SameUser::new(&self.log, &asker.client.session_id);
+            let mut follower = ForumFollower::new(self, key, asker, cursor);
             let mut first = follower.look(deadline).await?;
             follower.status_change(true);
             first.push(follower.heartbeat());
@@ -198,21 +204,16 @@ impl Follower for ForumFollower {
 }
 
 impl ForumFollower {
-    pub fn new(
-        calls: Arc<Calls>,
-        key: ForumKey,
-        mut call: ClientCall,
-        cursor: Option<EventCursor>,
-    ) -> Box<Self> {
+    pub fn new(calls: Arc<Calls>, key: ForumKey, asker: Asker, cursor: Option<EventCursor>) -> Box<Self> {
         let (place, now) = (calls.watchers.enter(key), Instant::now());
         let is_outdated = cursor.is_some_and(|cursor| calls.watchers.were_rows_replaced_after(cursor.record));
         let rows_version = (!is_outdated).then(|| place.shared().rows_version);
         Box::new(Self {
             key,
-            name: String::from_utf8_lossy(call.forum_name().unwrap_or_default()).into_owned(),
-            asked: decoded(&mut call),
-            session_id: call.request.session_id,
-            from: call.from,
+            name: String::from_utf8_lossy(asker.forum_name().unwrap_or_default()).into_owned(),
+            ip: asker.client.fake_ip(),
+            session_id: asker.client.session_id,
+            from: asker.client.address,
             cursor,
             group_id: calls.log.group_id(),
             calls,
@@ -328,7 +329,7 @@ impl ForumFollower {
                 let readers = log.read(|state| readers_of(state, forum, view.forum()));
                 shared.last_look = readers.map(|readers| LastLook { state_version, now, readers });
             }
-            let changes = match viewer(&self.asked, session, view).zip(forum) {
+            let changes = match viewer(&self.ip, session, view).zip(forum) {
                 _ if !is_valid => None,
                 Some((viewer, forum)) if newest_facts > cursor.record => {
                     let in_journal = shared.journal.since(cursor.record, |row| viewer.sees(row));
@@ -411,6 +412,6 @@ fn replay(
     let mut journal = Journal::replayed(after, own);
     journal.update(state, group_and_key, || people_of(window));
     let (mut events, _) = journal.since(after, |row| viewer.sees(row))?;
-    events.retain(|one| one.event.ids.is_empty() || !breakage::is_on(Breakage::RemovalsUnreplayed));
+    events.retain(|one| one.event.ids.is_empty() || !Bug::RemovalsUnreplayed.is_on());
     Some((events, state.newest()))
 }

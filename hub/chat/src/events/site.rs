@@ -22,7 +22,7 @@ use loop_proto::{
     v1,
 };
 use loop_raft_store::machine::{
-    HubState, Record, RecordBody, level,
+    HubState, Record, RecordBody,
     sites::{Entry, Key, Kind, SiteRole, Sites, Value},
 };
 use prost::Message as _;
@@ -68,8 +68,6 @@ struct SiteFollower {
     last_forum: u32,
     /// That of the conversations which it knows; 0 for a reader who is told of none.
     digest: u32,
-    /// No hub would take the digest in a cursor for a forum's id.
-    has_digest: bool,
     /// It has come with a cursor, and has not looked yet.
     is_resuming: bool,
     /// The user of a person, who is also told of their other sites; `None`: a bot.
@@ -118,7 +116,6 @@ impl Calls {
             };
             let seats = others.chain([site]).map(seat).collect();
             let last_forum = self.log.read(last_forum_of);
-            let has_digest = self.log.read(HubState::level) >= level::PUSH;
             let digest = match cursor {
                 _ if !is_staff => 0,
                 Some(cursor) => cursor.forum,
@@ -136,8 +133,7 @@ impl Calls {
                 sites,
                 last_forum,
                 digest,
-                has_digest,
-                is_resuming: has_digest && cursor.is_some(),
+                is_resuming: cursor.is_some(),
                 person,
                 unanswered: (0, 0),
                 _seats: seats,
@@ -181,7 +177,7 @@ impl Follower for SiteFollower {
 impl SiteFollower {
     fn cursor(&self) -> EventCursor {
         let mut cursor = EventCursor::new(self.record, None, self.group_id);
-        cursor.forum = if self.has_digest { self.digest } else { 0 };
+        cursor.forum = self.digest;
         cursor
     }
 

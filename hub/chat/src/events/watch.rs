@@ -9,13 +9,13 @@ use futures::{
 use loop_atomjump::{Call, ReadView, Session, Shown, messages_shown, render_change};
 use loop_hub_consensus::log::{AgreedLog, Stale};
 use loop_hub_fleet::mesh::company::Seat;
-use loop_hub_gateway::{AccessRefusal, CallError, Change, ClientCall};
+use loop_hub_gateway::{AccessRefusal, Asker, CallError, Change, Script};
 use loop_proto::ids::{ForumId, ForumKey};
 use tokio::{sync::watch, time::Instant};
 
 use super::follow::{Follower, Wake, follow};
 use crate::{
-    calls::{Calls, decoded},
+    calls::Calls,
     watchers::Place,
     windows::{HubView, Missing},
 };
@@ -42,22 +42,23 @@ impl Calls {
     /// `through` the newest record is told nothing at first.
     pub fn watch(
         self: Arc<Self>,
-        mut call: ClientCall,
+        asker: Asker,
+        script: Script,
         through: Option<u64>,
         deadline: Instant,
     ) -> BoxFuture<'static, Result<BoxStream<'static, Change>, CallError>> {
         Box::pin(async move {
-            let Some(key) = call.forum else { return Ok(stream::empty().boxed()) };
-            let page = call.params.text("seat").and_then(|page| page.parse().ok());
+            let Some(key) = asker.forum_key() else { return Ok(stream::empty().boxed()) };
+            let page = script.params.text("seat").and_then(|page| page.parse().ok());
             let (seat, company) = self.company.seat(key, page);
-            let (asked, place) = (decoded(&mut call), self.watchers.enter(key));
+            let asked = script.into_call(&asker.client);
+            let place = self.watchers.enter(key);
             self.log.fresh(deadline).await?;
-            let (session_id, from) = (call.request.session_id, call.from);
             let mut watching = Watching {
                 calls: self,
                 key,
-                session_id,
-                from,
+                session_id: asker.client.session_id,
+                from: asker.client.address,
                 asked,
                 place,
                 seat,

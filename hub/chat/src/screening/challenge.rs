@@ -7,7 +7,7 @@
 use std::num::NonZeroU32;
 
 use data_encoding::HEXLOWER;
-use loop_hub_gateway::write::{SessionKind, Write};
+use loop_hub_gateway::{SessionKind, write::Write};
 use loop_proto::ids::RequestId;
 use ring::{digest, hmac, pbkdf2};
 

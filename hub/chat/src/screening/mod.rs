@@ -1,7 +1,6 @@
 //! Decides whether a write is published, held or refused, before it enters the log. Reads the state, and changes nothing.
 
 mod challenge;
-mod compat;
 pub mod filters;
 pub mod origins;
 mod policy;
@@ -9,8 +8,6 @@ mod pressure;
 mod verdict;
 mod words;
 
-pub use compat::check_revision;
-pub use loop_atomjump::post::set_recipient;
 pub use pressure::Pressure;
 pub(crate) use verdict::screen_revision;
 pub use verdict::{Hold, Screening, Verdict, address_hash, scope_of};

@@ -6,10 +6,7 @@ use loop_atomjump::{
     Message, Revision, clean_name,
     post::{Addressing, Post, Recipient},
 };
-use loop_hub_gateway::{
-    FINGERPRINT_MARK,
-    write::{Client, SessionKind, Write},
-};
+use loop_hub_gateway::{Client, FINGERPRINT_MARK, SessionKind, write::Write};
 use loop_net::callers::network;
 use loop_proto::{
     ids::{ForumKey, HubTime, MessageId},
@@ -184,7 +181,7 @@ impl<'a> Screening<'a> {
             .msg_id
             .clone()
             .filter(|id| id.starts_with(FINGERPRINT_MARK) && id.len() <= MSG_ID_BYTES_MAX);
-        let msg_id = msg_id.filter(|_| self.state.level() >= level::SAFE_DEFAULTS).unwrap_or_default();
+        let msg_id = msg_id.filter(|_| self.state.level() >= level::RELEASE_2_0).unwrap_or_default();
         let message = Some(held_message(write, post, sender, reason, msg_id));
         Ok(Verdict::Hold(Some(Box::new(v1::HoldMessage { scope: self.scope.to_bytes(), message }))))
     }

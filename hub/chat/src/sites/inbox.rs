@@ -14,8 +14,8 @@ use loop_atomjump::{
     post::{Addressing, Post, Recipient},
 };
 use loop_hub_gateway::{
-    CallError, SiteError,
-    write::{Action, Client, SessionKind, Target, Write},
+    CallError, Client, SessionKind, SiteError, Target,
+    write::{Action, Write},
 };
 use loop_proto::{
     ids::{ForumKey, MessageId, RequestId},

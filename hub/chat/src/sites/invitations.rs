@@ -78,7 +78,7 @@ impl NewOwner {
             return Ok(Self::known(user));
         }
         // A hub of 1.0.0 would spend the invitation on a moderator's role.
-        if cx.read(HubState::level) < level::SAFE_DEFAULTS {
+        if cx.read(HubState::level) < level::RELEASE_2_0 {
             return Err(CallError::Upgrading.into());
         }
 

@@ -7,7 +7,7 @@ use std::{collections::VecDeque, sync::Arc, time::Duration};
 use loop_atomjump::{ForumWindow, Message, People, State};
 use loop_hub_gateway::{EventCursor, SharedEvent};
 use loop_proto::{
-    breakage::{self, Breakage},
+    breakage::Bug,
     ids::{ForumId, ForumKey},
     v1::{self, fact::Kind},
 };
@@ -230,9 +230,8 @@ impl Journal {
         sees: impl Fn(&v1::MessageStored) -> bool,
     ) -> Option<(Vec<Arc<SharedEvent>>, u64)> {
         self.reaches(after).then_some(())?;
-        let is_seen = |entry: &&Entry| {
-            entry.private.as_deref().is_none_or(&sees) || breakage::is_on(Breakage::EventsUnfiltered)
-        };
+        let is_seen =
+            |entry: &&Entry| entry.private.as_deref().is_none_or(&sees) || Bug::EventsUnfiltered.is_on();
         let entries = self.entries.range(self.entries.partition_point(|entry| entry.record <= after)..);
         let entries: Vec<&Entry> = entries.filter(is_seen).collect();
         let event_of = |run: &[&Entry]| {

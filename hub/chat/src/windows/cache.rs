@@ -9,7 +9,7 @@ use std::{
 };
 
 use loop_proto::{
-    breakage::{self, Breakage},
+    breakage::Bug,
     ids::{ForumId, PeerId},
 };
 use loop_raft_store::{
@@ -153,7 +153,7 @@ impl WindowCache {
                     let (Some(forum), RecordBody::Facts(facts)) = (record.forum, &record.body) else {
                         continue;
                     };
-                    if breakage::is_on(Breakage::WindowMissesFacts) && record.id.get() % 4 == 0 {
+                    if Bug::WindowMissesFacts.is_on() && record.id.get() % 4 == 0 {
                         continue;
                     }
                     let Some(slot) = self.table.lock().get(forum) else { continue };

@@ -12,10 +12,7 @@ use loop_atomjump::{
 };
 use loop_hub_fleet::integrity::{RowDecryptor, RowForm};
 use loop_hub_gateway::CallError;
-use loop_proto::{
-    breakage::{self, Breakage},
-    v1,
-};
+use loop_proto::{breakage::Bug, v1};
 use loop_raft_store::machine::{KnownMessages, Verification};
 use prost::Message;
 
@@ -156,7 +153,7 @@ impl Page {
     /// is asked for.
     pub fn without(mut self, is_deleted: impl Fn(&v1::MessageStored) -> bool) -> Self {
         // Fingerprints also refute a deleted message, which would hide this bug.
-        if breakage::is_on(Breakage::TombstonesIgnored) {
+        if Bug::TombstonesIgnored.is_on() {
             return self;
         }
         for row in self.messages.iter_mut().filter(|row| self.refuted.contains(&row.id) || is_deleted(row)) {

@@ -7,7 +7,7 @@ use loop_proto::{
     ids::{ForumId, PeerId},
     v1::{self, MessageStatus, command::Body, fact::Kind, outcome},
 };
-use loop_raft_store::machine::{Bounds, HubState, KnownMessages, apply_command, level};
+use loop_raft_store::machine::{Bounds, HubState, KnownMessages, apply_at_any_level, level};
 
 use super::{
     LOADED_MESSAGES,
@@ -52,7 +52,7 @@ fn with_forum_within(bounds: Bounds, level: u32, more: impl IntoIterator<Item = 
     ];
     for (number, body) in (1..).zip(first.into_iter().chain(more)) {
         let command = v1::Command { request_id: vec![number; 16].into(), at_ms: 1, body: Some(body) };
-        let kind = apply_command(&mut state, command).outcome.kind;
+        let kind = apply_at_any_level(&mut state, command).outcome.kind;
         assert!(!matches!(kind, Some(outcome::Kind::Rejection(_))), "{kind:?}");
     }
     state

@@ -25,7 +25,7 @@ use loop_hub_fleet::{
 };
 use loop_net::{io::Io, live::Live, seldom::Seldom};
 use loop_proto::{
-    breakage::{self, Breakage},
+    breakage::Bug,
     ids::{ForumId, PeerId},
     v1,
 };
@@ -88,7 +88,7 @@ impl Opinions {
 
     /// What was sent, or what is right in its place, as far as others can be asked in time.
     pub(super) async fn check(&self, question: &Question, sent: Sent, deadline: Instant) -> Sent {
-        if breakage::is_on(Breakage::OneOpinion) {
+        if Bug::OneOpinion.is_on() {
             return sent;
         }
         let until = deadline.min(self.deadline(question.forum, SETTLED_WITHIN));

@@ -128,7 +128,7 @@ const SHARED: u32 = FORUM + 1;
 /// At this level, the state has no list of subscribers yet.
 const OLD: u32 = 29;
 /// At this level, messages get no fingerprints yet.
-const BEFORE_FINGERPRINTS: u32 = 8;
+const BEFORE_FINGERPRINTS: u32 = level::FIRST;
 
 fn with_shared_forum(level: u32, more: Vec<Body>) -> HubState {
     let peer = v1::RegisterPeer { secret_hash: vec![2; 32].into(), ..Default::default() };
@@ -308,7 +308,7 @@ async fn is_taken_for_read_only(level: u32, history: &[bool], said: &[bool]) -> 
 
 #[tokio::test(start_paused = true)]
 async fn no_volunteer_can_open_a_read_only_forum() {
-    let earlier = level::SAFE_DEFAULTS - 1;
+    let earlier = level::RELEASE_1_0;
     for (case, level, history, said, expected) in [
         ("all copies lie", level::KNOWN, &[true][..], &[false, false][..], true),
         ("it was opened again", level::KNOWN, &[true, false], &[true], false),

@@ -3,10 +3,7 @@
 
 use std::time::Duration;
 
-use loop_proto::{
-    breakage::{self, Breakage},
-    time::millis,
-};
+use loop_proto::{breakage::Bug, time::millis};
 use tokio::time::Instant;
 
 /// A clock that is off by less is none that anybody need set, milliseconds.
@@ -44,7 +41,7 @@ impl Stamps {
     /// Where the log is ahead of the clocks, it goes on at half their pace until they have caught up. While the group's time is
     /// not known, as in the first moment after a start, it goes on from where it was.
     pub fn next(&mut self, log_ms: u64, own_ms: u64, group_ms: Option<u64>, now: Instant) -> u64 {
-        if breakage::is_on(Breakage::TimeFalls) {
+        if Bug::TimeFalls.is_on() {
             return own_ms;
         }
         let (from_ms, since) = *self.from.get_or_insert((log_ms, now));

@@ -113,11 +113,6 @@ impl Group {
         &self.own
     }
 
-    /// All hubs know this one by its certificate: none is shown the group's secret any more.
-    pub fn keep_secret(&self) {
-        self.secret.keep();
-    }
-
     /// What hubs tell one another of who they are.
     pub fn greetings(&self) -> &Arc<Greetings> {
         &self.greetings

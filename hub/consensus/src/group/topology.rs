@@ -177,7 +177,7 @@ impl Topology {
         }
     }
 
-    /// The last report of `leader`. `None` if it is out of reach, only just elected, or of an older version.
+    /// The last report of `leader`. `None` if it is out of reach, or only just elected.
     pub fn replication(&self, leader: u64) -> Option<v1::Replication> {
         self.state.lock().replication.get(&leader).cloned()
     }

@@ -1,6 +1,6 @@
 //! What the hubs agree on, as one hub has it: reading, waiting for what is newest, and proposing.
 
-use std::{sync::Arc, time::Duration};
+use std::{future::pending, sync::Arc, time::Duration};
 
 use loop_hub_gateway::CallError;
 use loop_net::io::Io;
@@ -164,12 +164,22 @@ impl AgreedLog {
         self.propose_as(self.new_request(), change, within).await
     }
 
-    /// Returns whether the cluster is new, and will raise its feature level as soon as its leader has heard from all hubs.
-    pub fn awaits_first_level(&self) -> bool {
-        let is_too_old = |hub| self.group.others.get(hub).level == level::FIRST;
-        self.read(HubState::level) == level::FIRST
-            && self.proposer.known_level > level::FIRST
-            && !self.group.others().iter().any(|node| is_too_old(node.node_id))
+    /// Returns whether this hub's state has reached a feature level at which it may serve. That never changes back.
+    pub fn has_served_level(&self) -> bool {
+        self.read(HubState::level) >= level::OLDEST_SERVED
+    }
+
+    /// Returns once [`Self::has_served_level`] holds. It never returns if Raft stops before that.
+    pub async fn wait_for_served_level(&self) {
+        loop {
+            let applied = self.state.applied_index();
+            if self.has_served_level() {
+                return;
+            }
+            if self.state.wait_applied(applied + 1).await.is_err() {
+                return pending().await;
+            }
+        }
     }
 
     /// A request id nobody else has.

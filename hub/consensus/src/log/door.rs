@@ -40,7 +40,7 @@ pub struct LeaderIntake {
     state: StateReader,
     group: Arc<Group>,
     /// The newest feature level this hub knows.
-    pub(super) known: u32,
+    known: u32,
     stamps: Arc<Mutex<Stamps>>,
     traces: Traces,
 }

@@ -8,7 +8,7 @@
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use loop_proto::{
-    breakage::{self, Breakage},
+    breakage::Bug,
     v1::{self, from_leader},
 };
 use loop_raft_store::{
@@ -61,7 +61,7 @@ impl Lead {
     /// Answers a question for a read index. `by`: the hub that asks, and whom it voted for when it did. `at_once`: else there is time until
     /// the next heartbeat, which is sent anyway.
     pub async fn answer(&self, by: Option<v1::HubVote>, at_once: bool) -> from_leader::Kind {
-        let index = match breakage::is_on(Breakage::UnconfirmedLead) && self.raft.is_leader() {
+        let index = match Bug::UnconfirmedLead.is_on() && self.raft.is_leader() {
             true => self.raft.metrics().borrow_watched().last_applied.map(|id| id.index()),
             false => self.read_index(by, at_once).await,
         };

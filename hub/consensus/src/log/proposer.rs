@@ -85,8 +85,6 @@ pub struct Proposer {
     commands: mpsc::Sender<Pending>,
     read_indexes: mpsc::Sender<Reader>,
     depths: Arc<Depths>,
-    /// The newest feature level that this hub knows.
-    pub(super) known_level: u32,
 }
 
 /// How many wait for an answer, as of the driver's last turn.
@@ -102,7 +100,6 @@ impl Proposer {
         let (commands, commands_rx) = mpsc::channel(PENDING_MAX);
         let (read_indexes, read_indexes_rx) = mpsc::channel(PENDING_MAX);
         let depths = Arc::<Depths>::default();
-        let known_level = routes.door.known;
         let driver = Driver {
             routes,
             leader,
@@ -118,7 +115,7 @@ impl Proposer {
             depths: depths.clone(),
         };
         tokio::spawn(driver.run(commands_rx, read_indexes_rx, shutdown));
-        Self { commands, read_indexes, depths, known_level }
+        Self { commands, read_indexes, depths }
     }
 
     /// Proposes `body`; commands submitted one after another reach the leader in that order. Waits while too many

@@ -42,8 +42,6 @@ pub struct Membership {
     pub io: Io,
     /// The hubs it knows and reaches.
     pub group: Arc<Group>,
-    /// Whether it has a certificate to show them.
-    pub has_certificates: bool,
     /// Its data folder.
     pub folder: Arc<Folder>,
     /// Its Raft node.
@@ -149,7 +147,7 @@ impl Membership {
         let (level, observer) = (self.config.known_level, self.config.observer);
         let request = v1::AddHubRequest { node, level, observer };
         let request = authorized(tonic::Request::new(request), Some(&self.config.admin_token));
-        // This hub does not know yet whether the others look at its certificate.
+        // A group without a secret must notice that this hub has one, and refuse it.
         let channel = AttachSecret::new(self.config.group_secret.as_ref()).on(channel);
         AdminServiceClient::new(channel).add_hub(request).await.map(drop).map_err(|status| match status.code() {
             tonic::Code::Unimplemented => tonic::Status::invalid_argument(
@@ -165,7 +163,6 @@ impl Membership {
         let members = self.raft.with_raft_state(|state| state.membership_state.effective().clone()).await;
         let members = members?;
         self.know(&members);
-        self.keep_secret();
         Ok(())
     }
 

@@ -5,7 +5,7 @@
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use loop_proto::breakage::{self, Breakage};
+use loop_proto::breakage::Bug;
 use loop_raft_store::raft_types::{HubNode, HubRaft};
 use openraft::{
     ChangeMembers, EntryPayload, Membership, Precondition, ServerState,
@@ -115,7 +115,7 @@ pub async fn finish_joint_config(changes: Changes, raft: HubRaftNode) {
 
 /// The hubs that are to vote once the change is done whose first step alone is agreed, if this hub leads.
 fn pending_joint_config(metrics: &RaftServerMetrics<HubRaft>) -> Option<BTreeSet<u64>> {
-    if breakage::is_on(Breakage::ChangeHalfDone) {
+    if Bug::ChangeHalfDone.is_on() {
         return None;
     }
     let agreed = &metrics.committed_membership_config;

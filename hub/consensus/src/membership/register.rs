@@ -6,7 +6,6 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use loop_proto::v1;
 use loop_raft_store::{
-    machine::{HubState, level},
     raft_codec::hub_node_from_proto,
     raft_types::{HubNode, Membership},
 };
@@ -18,12 +17,11 @@ use crate::{group::Group, log::AgreedLog, raft::HubRaftNode};
 /// How often it is looked at.
 const LOOK_AGAIN: Duration = Duration::from_millis(400);
 
-/// Keeps what is agreed of the hubs true, while this one leads. Not before all hubs have the group's newest feature level: an
-/// older version would lose what it does not know, and the group its name.
+/// Keeps what is agreed of the hubs true, while this one leads.
 pub async fn register(changes: Changes, raft: HubRaftNode, group: Arc<Group>, log: AgreedLog) {
     loop {
         log.next_tick(LOOK_AGAIN).await;
-        if !raft.is_leader() || log.read(HubState::level) < level::FOLDERS {
+        if !raft.is_leader() {
             continue;
         }
         let due = || {

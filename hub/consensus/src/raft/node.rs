@@ -42,13 +42,8 @@ pub struct Storage {
 }
 
 impl Storage {
-    /// Opens both.
-    pub fn open(config: &ConsensusConfig, env: &Environment, log_dir: Arc<dyn Dir>) -> io::Result<Self> {
-        Self::open_within(config, env, log_dir, usize::MAX)
-    }
-
-    /// Does the same as [`Self::open`], but caches at most `cache_bytes` of the newest entries.
-    pub fn open_within(
+    /// Opens both, and caches at most `cache_bytes` of the newest entries.
+    pub fn open(
         config: &ConsensusConfig,
         env: &Environment,
         log_dir: Arc<dyn Dir>,

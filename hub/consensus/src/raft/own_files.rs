@@ -5,7 +5,7 @@
 
 use std::{io, sync::Arc, time::Duration};
 
-use loop_proto::problems::Action;
+use loop_proto::{backoff::Backoff, problems::Action};
 use loop_raft_store::log_store::{LogStore, check::CopyReader};
 use tokio::time::sleep;
 
@@ -27,7 +27,7 @@ pub const OWN_FILES: Duty = Duty {
 
 /// Raft writes a snapshot in the background. The file is read again after pauses that double, for about a minute in all.
 const READS_MAX: u32 = 9;
-const FIRST_PAUSE: Duration = Duration::from_millis(100);
+const PAUSES: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(30));
 
 /// The snapshot and the log of a running hub.
 pub struct RaftFiles {
@@ -71,10 +71,10 @@ impl RaftFiles {
     /// Writes a new snapshot. This needs no leader.
     pub async fn rewrite_snapshot(&self) -> io::Result<()> {
         self.try_writing().await?;
-        for read in 0..READS_MAX {
+        for read in 1..=READS_MAX {
             // Raft ignores the request while it builds an earlier snapshot, so it is repeated.
             self.scrubber.ask_for_snapshot(&self.raft).await.ok_or_else(stopped)?;
-            sleep(FIRST_PAUSE * (1 << read)).await;
+            sleep(PAUSES.after(read)).await;
             if self.is_snapshot_intact().await {
                 return Ok(());
             }

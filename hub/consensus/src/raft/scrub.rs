@@ -20,7 +20,6 @@ use loop_proto::{
 use loop_raft_store::{
     adapter::{SnapshotCheck, SnapshotInbox},
     log_store::WeakLogStore,
-    machine::{HubState, level},
     raft_types::HubRaft,
 };
 use openraft::RaftMetrics;
@@ -115,8 +114,8 @@ impl Scrubber {
 
     /// One that has begun is finished whatever the disk has left, because that frees space.
     async fn compact(&self, log: &AgreedLog) {
-        // Below that level, a hub may go back to a release that would not find the log's new files.
-        let may_begin = log.read(HubState::level) >= level::ERASURE && log.has_disk_space();
+        // Until the level rises, a hub may go back to a release that would not find the log's new files.
+        let may_begin = log.has_served_level() && log.has_disk_space();
         while let Some(log_store) = self.log_store.upgrade()
             && log_store.compact(may_begin).await
         {}

@@ -11,7 +11,7 @@ use loop_raft_store::{
     raft_types::Vote,
 };
 use tokio::{sync::Notify, time::timeout};
-use tonic::{Code, Status};
+use tonic::Status;
 
 use super::stall::stalled;
 use crate::group::HubChannel;
@@ -79,13 +79,9 @@ async fn until_stalled(progress: &Notify) {
     while timeout(STALLED_AFTER, progress.notified()).await.is_ok() {}
 }
 
-/// How much of it is over there. A hub of an earlier version cannot say, and begins anew each time.
+/// Returns how many of its bytes the other hub has already.
 async fn received(client: &mut Client, meta: &v1::SnapshotMeta) -> Result<u64, Status> {
-    match client.snapshot_progress(meta.clone()).await {
-        Ok(received) => Ok(received.into_inner().bytes),
-        Err(status) if status.code() == Code::Unimplemented => Ok(0),
-        Err(status) => Err(status),
-    }
+    Ok(client.snapshot_progress(meta.clone()).await?.into_inner().bytes)
 }
 
 /// The head, and the data from `offset` on.

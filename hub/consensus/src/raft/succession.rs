@@ -204,7 +204,7 @@ impl Elections {
         mut request: VoteRequest,
         is_transfer: bool,
     ) -> Result<VoteResponse, RaftError<HubRaft>> {
-        // A hub that has no leader, or an older version, stands without setting `is_transfer`.
+        // A hub that has no leader stands without setting `is_transfer`.
         if let Some(contact) = last_contact(&self.raft).await
             && (is_transfer || self.is_lease_over(&contact))
         {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use loop_net::io::Io;
-use loop_proto::breakage::{self, Breakage};
+use loop_proto::breakage::Bug;
 use openraft::{Instant as _, async_runtime::watch::WatchReceiver};
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 
@@ -50,7 +50,7 @@ pub(crate) async fn may_send_heartbeats(raft: &HubRaftNode) -> bool {
     };
     let lease = Duration::from_millis(raft.config().election_timeout_max);
     let is_only_voter = || raft.voter_ids().eq([*raft.node_id()]);
-    !is_quiet(silence, lease) || is_only_voter() || breakage::is_on(Breakage::NoQuorumProbe)
+    !is_quiet(silence, lease) || is_only_voter() || Bug::NoQuorumProbe.is_on()
 }
 
 /// Stands for election whenever no leader has been heard for an election timeout, until Raft stops.

@@ -6,10 +6,7 @@
 
 use std::time::Duration;
 
-use loop_proto::{
-    breakage::{self, Breakage},
-    time::millis,
-};
+use loop_proto::{breakage::Bug, time::millis};
 use openraft::Config;
 
 use crate::config::{ConsensusConfig, ELECTION};
@@ -63,7 +60,7 @@ impl RaftTiming {
 
     /// The part of openraft's configuration that is about time.
     pub fn raft_config(&self) -> Config {
-        let heartbeat_deadline = match breakage::is_on(Breakage::RackDeadline) {
+        let heartbeat_deadline = match Bug::RackDeadline.is_on() {
             true => self.heartbeat,
             false => self.heartbeat.max(HEARTBEAT_DEADLINE),
         };

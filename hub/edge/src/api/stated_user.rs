@@ -6,20 +6,20 @@ use std::num::NonZeroU32;
 
 use loop_proto::{
     credentials::USER,
-    v1::{self, BotRight, Endpoint},
+    v1::{self, BotRight},
 };
 use tonic::{Request, Status};
 
 use crate::{
-    answer::in_time,
-    gateway::{AccessRefusal, CallError, ClientCall},
+    ask,
+    gateway::{AccessRefusal, Asker, Query, Read, Target},
     programs::{ForumRpc, status},
 };
 
 /// What a request with that header states.
 pub struct StatedUser {
     /// It names the session, and the forum if the request is about one.
-    call: ClientCall,
+    asker: Asker,
     user: u32,
 }
 
@@ -34,19 +34,16 @@ impl StatedUser {
         let user: NonZeroU32 =
             user.ok_or_else(|| Status::invalid_argument("loop-user must be a user's id, which is above 0"))?;
         let caller = rpc.caller(request, Some(BotRight::Read)).await?;
-        let fields = forum.map(|forum| ("passcode", forum));
-        let call = caller.call(Endpoint::Session, fields.as_slice(), &*rpc.env)?;
-        Ok(Self { call, user: user.get() })
+        Ok(Self { asker: caller.asker(forum.map(Target::named), &*rpc.env), user: user.get() })
     }
 
     /// Refuses the request unless the session is that user's. `is_fresh` says that the hub has just caught up with the others.
     pub async fn check(self, rpc: &ForumRpc, is_fresh: bool) -> Result<(), Status> {
-        let within = rpc.read_within;
-        let found = rpc.forums.is_user(self.call, self.user, is_fresh, within);
-        match in_time(found, within, CallError::Timeout).await {
+        let read = Read { asker: self.asker, query: Query::IsUser { user: self.user, is_fresh } };
+        match ask::read(&*rpc.forums, read, rpc.read_within).await {
             Ok(true) => Ok(()),
             Ok(false) => Err(status::unserved(&AccessRefusal::SessionEnded.into())),
-            Err(error) => Err(status::unserved(&error)),
+            Err(error) => Err(status::of_message(&error)),
         }
     }
 }

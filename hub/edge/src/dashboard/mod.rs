@@ -274,7 +274,7 @@ impl Dashboard {
     /// Says what visitors could no longer do after the same order at `/api/peer`.
     async fn preview(&self, parts: &Parts, form: &[u8]) -> Result<Vec<u8>, Status> {
         let (peer, state) = orders::peer_state(&parts.headers, form)?;
-        Ok(view::preview(&setup::service(&*self.desk)?.preview_peer_state(peer, state).await))
+        Ok(view::preview(&self.desk.setup().preview_peer_state(peer, state).await))
     }
 
     fn backups(&self) -> Result<&dyn Backups, Status> {
@@ -305,7 +305,7 @@ impl Dashboard {
     async fn confirm_backup(&self, parts: &Parts) -> Result<Vec<u8>, Status> {
         orders::require_json(&parts.headers)?;
         if self.has_unconfirmed_backup.swap(false, Ordering::Relaxed) {
-            setup::service(&*self.desk)?.note_backup().await?;
+            self.desk.setup().note_backup().await?;
             self.newest.forget().await;
         }
         Ok(b"{}".to_vec())
@@ -365,8 +365,7 @@ impl Dashboard {
     }
 
     fn log_in_by_link(&self, parts: &Parts, code: &str) -> Answer {
-        let Some(service) = self.desk.setup() else { return go_home([]) };
-        let reason = match service.redeem_login_link(code) {
+        let reason = match self.desk.setup().redeem_login_link(code) {
             Ok(()) => return self.let_in(parts),
             Err(_) if !self.logins(parts).is_empty() => return go_home([]),
             Err(LinkError::Used) => "This login link has already been used.",
@@ -379,7 +378,7 @@ impl Dashboard {
     fn let_in(&self, parts: &Parts) -> Answer {
         let now = self.env.unix_seconds();
         let is_secure = base_url::is_https(parts, &self.proxies);
-        let login = self.desk.setup().map(|setup| setup.begin_login()).unwrap_or_default();
+        let login = self.desk.setup().begin_login();
         let mut cookies = self.door.unmark(&parts.headers, now, is_secure);
         cookies.push(self.door.cookie(login, authority(parts), now, is_secure));
         go_home(cookies)
@@ -396,10 +395,9 @@ impl Dashboard {
     }
 
     async fn end_logins(&self, parts: &Parts) {
-        if let Some(setup) = self.desk.setup() {
-            join_all(self.logins(parts).into_iter().map(|(login, until_s)| setup.end_login(login, until_s)))
-                .await;
-        }
+        let setup = self.desk.setup();
+        join_all(self.logins(parts).into_iter().map(|(login, until_s)| setup.end_login(login, until_s)))
+            .await;
     }
 
     async fn log_out(&self, parts: &Parts) -> Answer {
@@ -443,7 +441,7 @@ impl Dashboard {
     fn forum_by_id(&self, parts: &Parts) -> Result<Vec<u8>, Status> {
         let id = shim::query(parts).unwrap_or_default().text("id").and_then(|id| id.parse().ok());
         let id = id.ok_or_else(|| Status::invalid_argument("`id` must be the number of a forum"))?;
-        let forum = setup::service(&*self.desk)?.forum_by_id(id)?;
+        let forum = self.desk.setup().forum_by_id(id)?;
         Ok(view::forums(v1::ListForumsReply { forums: vec![forum], more: false }))
     }
 
@@ -460,7 +458,7 @@ impl Dashboard {
 }
 
 fn has_ended(desk: &dyn Desk, login: Login) -> bool {
-    desk.setup().is_some_and(|setup| setup.has_login_ended(login))
+    desk.setup().has_login_ended(login)
 }
 
 fn respond(outcome: Result<Vec<u8>, Status>) -> Answer {

@@ -54,7 +54,7 @@ impl Newest {
         if let Some(made) = newest.as_ref().filter(|made| Instant::now() < made.until) {
             return made.json.clone();
         }
-        let v1::DiagnoseReply { status, overview, diagnosis, .. } = diagnose(desk).await;
+        let v1::DiagnoseReply { status, overview, diagnosis, .. } = desk.setup().diagnose().await;
         let status = status.unwrap_or_default();
         let diagnosis = diagnosis.unwrap_or_default();
         let began = Instant::now();
@@ -62,9 +62,9 @@ impl Newest {
         let pause = began.elapsed() * PAUSE_FACTOR;
         let mut summary =
             view::summary(&status, &diagnosis, peers, &desk.moves(view::MOVES_ASKED), &desk.evidence());
-        if let (Some(setup), Some(overview)) = (desk.setup(), overview) {
+        if let Some(overview) = overview {
             summary["overview"] = view::overview(&overview);
-            summary["archive"] = view::archive(setup.archive_copies());
+            summary["archive"] = view::archive(desk.setup().archive_copies());
         }
         summary["events"] = self.recorder.events();
         let json = Bytes::from(view::json(&summary));
@@ -89,11 +89,4 @@ impl Newest {
         });
         events.take_until(sleep(FOLLOWED_FOR)).boxed()
     }
-}
-
-async fn diagnose(desk: &dyn Desk) -> v1::DiagnoseReply {
-    if let Some(setup) = desk.setup() {
-        return setup.diagnose().await;
-    }
-    v1::DiagnoseReply { status: Some(desk.status().await), ..Default::default() }
 }

@@ -36,7 +36,7 @@ impl Recorder {
         env: Arc<dyn Environment>,
         metrics: PrometheusHandle,
     ) {
-        let Some(setup) = desk.setup() else { return };
+        let setup = desk.setup();
         let mut reading = Reading::parse(&metrics.render());
         let mut read_at = Instant::now();
         loop {

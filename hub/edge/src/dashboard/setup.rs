@@ -76,10 +76,6 @@ struct QuotaForm {
     value: u64,
 }
 
-pub fn service(desk: &dyn Desk) -> Result<&dyn Setup, Status> {
-    desk.setup().ok_or_else(|| Status::not_found("this hub cannot be set up in a browser"))
-}
-
 /// Carries out the step that was posted to `path`. Like all orders it must be JSON, which no other origin can post.
 pub async fn run_step(
     desk: &dyn Desk,
@@ -88,7 +84,7 @@ pub async fn run_step(
     body: &[u8],
 ) -> Result<Vec<u8>, Status> {
     require_json(headers)?;
-    let setup = service(desk)?;
+    let setup = desk.setup();
     let done = |()| json!({});
     let reply = match path {
         "/api/site" => create_site(setup, parse(body)?).await?,
@@ -158,11 +154,11 @@ async fn configure_mail(setup: &dyn Setup, form: BTreeMap<String, Option<String>
 }
 
 pub async fn mail_settings(desk: &dyn Desk) -> Result<Vec<u8>, Status> {
-    Ok(view::json(&configure_mail(service(desk)?, BTreeMap::new()).await?))
+    Ok(view::json(&configure_mail(desk.setup(), BTreeMap::new()).await?))
 }
 
 pub fn hosting(desk: &dyn Desk) -> Result<Vec<u8>, Status> {
-    Ok(view::json(&json!({ "serve": service(desk)?.hosting() })))
+    Ok(view::json(&json!({ "serve": desk.setup().hosting() })))
 }
 
 /// Lists the bounds that count things or bytes. Those of time, and the switches, are no quotas.
@@ -177,7 +173,7 @@ pub fn quotas(desk: &dyn Desk) -> Result<Vec<u8>, Status> {
         })
     };
     let is_quota = |info: &v1::BoundInfo| info.unit() != v1::BoundUnit::Ms && info.most > 1;
-    let quotas: Value = service(desk)?.quotas().into_iter().filter(is_quota).map(describe).collect();
+    let quotas: Value = desk.setup().quotas().into_iter().filter(is_quota).map(describe).collect();
     Ok(view::json(&json!({ "quotas": quotas })))
 }
 
@@ -194,6 +190,6 @@ pub async fn invitations(desk: &dyn Desk) -> Result<Vec<u8>, Status> {
             "expires_at_ms": info.expires_at_ms,
         })
     };
-    let invitations: Value = service(desk)?.invitations().await.into_iter().map(describe).collect();
+    let invitations: Value = desk.setup().invitations().await.into_iter().map(describe).collect();
     Ok(view::json(&json!({ "invitations": invitations })))
 }

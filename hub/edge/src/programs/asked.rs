@@ -1,4 +1,4 @@
-//! Who calls, as the metadata of a request tells, and the calls with which that caller reads or logs in.
+//! Who calls, as the metadata of a request tells, and the typed requests with which that caller reads or logs in.
 
 use std::{
     net::{IpAddr, Ipv4Addr},
@@ -6,29 +6,29 @@ use std::{
 };
 
 use http::{HeaderMap, HeaderValue, header::ORIGIN};
-use loop_atomjump::check_fields;
+use loop_atomjump::{
+    Words, check_address,
+    options::{Asked, Options},
+};
 use loop_net::callers::CameFrom;
 use loop_proto::{
     bots::BotToken,
     credentials::{FORUM_KEY, PROOF, SESSION, SITE},
     ids::{ForumKey, MessageId, is_session_id},
-    php_params::{self, Limits, Params, TooMuch},
+    php_params::{self, Limits, TooMuch},
     session::IdempotencyKey,
-    v1::{self, Endpoint},
+    v1,
 };
 use tonic::{Request, Status, metadata::MetadataMap};
 
 use super::status;
 use crate::{
     environment::Environment,
-    gateway::{
-        ClientCall,
-        write::{self, Target},
-    },
-    request_id, sender,
+    gateway::{AccountAction, AccountRequest, Asker, Client, GuestChoice, Query, Read, Target},
+    sender,
     session::Session,
     shim::Refusal,
-    sites::{Client, idempotency_key},
+    sites::{self, idempotency_key},
 };
 
 /// Longest name of a forum, bytes.
@@ -113,9 +113,9 @@ impl Caller {
     }
 
     /// The same caller, for a request about a site.
-    pub fn client(&self) -> Client<'_> {
+    pub fn client(&self) -> sites::Client<'_> {
         let bot_key = self.token.as_ref().map(BotToken::session_key);
-        Client {
+        sites::Client {
             session: self.session.as_bytes(),
             bot_key,
             key: self.key,
@@ -154,11 +154,11 @@ impl Caller {
         self.token.as_ref().map_or_else(|| session.key(), BotToken::session_key)
     }
 
-    /// Describes it as the sender of a write in this session.
-    pub fn as_writer(&self, session: &Session) -> write::Client {
+    /// Describes it as the sender of a request in this session.
+    pub fn in_session(&self, session: &Session) -> Client {
         let Way { base_url, pays, from, is_local } = self.way.clone();
         let headers: HeaderMap = self.origin.iter().map(|origin| (ORIGIN, origin.clone())).collect();
-        write::Client {
+        Client {
             session_id: self.key_of(session),
             session_kind: session.kind(),
             address: from,
@@ -173,7 +173,7 @@ impl Caller {
         }
     }
 
-    /// Returns the forum of its post: the one with this name, unless an operator has given a key.
+    /// Returns the forum of its read or post: the one with this name, unless an operator has given a key.
     pub fn target(&self, forum: &str) -> Result<Target, Status> {
         match self.forum_key {
             Some(key) => Ok(Target::of_key(key)),
@@ -181,77 +181,54 @@ impl Caller {
         }
     }
 
-    /// A call to read in a forum.
-    pub fn reads(&self, forum: &str, env: &dyn Environment) -> Result<ClientCall, Status> {
-        match self.forum_key {
-            Some(key) => Ok(ClientCall { forum: Some(key), ..self.call(Endpoint::SearchChat, &[], env)? }),
-            None => self.call(Endpoint::SearchChat, &[("passcode", forum_name(forum)?)], env),
-        }
+    /// Describes it as the sender of a request about a forum, or about none.
+    pub fn asker(&self, forum: Option<Target>, env: &dyn Environment) -> Asker {
+        Asker { client: self.in_session(&self.session(env)), forum }
     }
 
-    /// A call to log in, or to give a forum's password.
-    pub fn identifies(&self, asked: &v1::LogInRequest, env: &dyn Environment) -> Result<ClientCall, Status> {
-        let v1::LogInRequest { email, password, forum, forum_password, leave_guest } = asked;
-        let asked = match [email, password, forum, forum_password].map(|field| !field.is_empty()) {
-            [true, true, false, false] => [("email-opt", email.as_str()), ("pd", password.as_str())],
-            [false, false, true, true] => {
-                [("passcode", forum_name(forum)?), ("forumpasscheck", forum_password.as_str())]
-            }
+    /// Returns its read in a forum.
+    pub fn reads(&self, forum: &str, query: Query, env: &dyn Environment) -> Result<Read, Status> {
+        Ok(Read { asker: self.asker(Some(self.target(forum)?), env), query })
+    }
+
+    /// Returns its request about an account. That is in English, about no forum, and gains no rights.
+    pub fn account_request(&self, action: AccountAction, env: &dyn Environment) -> AccountRequest {
+        let language = Words::chosen(None, None, None);
+        AccountRequest { asker: self.asker(None, env), action, language, next_session_id: String::new() }
+    }
+
+    /// Returns its request to log in, or to give a forum's password.
+    pub fn logs_in(
+        &self,
+        asked: &v1::LogInRequest,
+        next: &Session,
+        env: &dyn Environment,
+    ) -> Result<AccountRequest, Status> {
+        let v1::LogInRequest { email, password, forum, forum_password, leave_guest } = asked.clone();
+        let forum = match [&email, &password, &forum, &forum_password].map(|field| !field.is_empty()) {
+            [true, true, false, false] => None,
+            [false, false, true, true] => Some(Target::named(forum_name(&forum)?)),
             _ => {
                 return Err(Status::invalid_argument(
                     "give email and password, or forum and forum_password: one after the other if it is to be both",
                 ));
             }
         };
-        if *leave_guest && email.is_empty() {
+        if leave_guest && email.is_empty() {
             return Err(Status::invalid_argument("leave_guest needs email and password"));
         }
-        let mut call = self.call(Endpoint::Confirm, &asked, env)?;
-        if *leave_guest {
-            call.params.set("leave_guest", b"1");
+        for field in [&email, &password, &forum_password] {
+            check_size(field)?;
         }
-        Ok(call)
-    }
+        check_address(&email).map_err(|error| status::of_field(&error))?;
 
-    /// A call to one of AtomJump's endpoints that changes no forum.
-    pub fn call(
-        &self,
-        endpoint: Endpoint,
-        fields: &[(&str, &str)],
-        env: &dyn Environment,
-    ) -> Result<ClientCall, Status> {
-        let mut params = Params::default();
-        for (name, value) in fields {
-            check_size(value)?;
-            params.set(name, value.as_bytes());
-        }
-        if let Some(site) = &self.site {
-            params.set(SITE, site);
-        }
-        check_fields(endpoint, &params).map_err(|error| status::of_field(&error))?;
-
-        let session = self.session(env);
-        let mut call = ClientCall {
-            forum: params.get("passcode").map(ForumKey::of_name),
-            request_id: request_id::unique(env),
-            from: self.way.from,
-            is_foreign: false,
-            request: v1::ClientRequest {
-                endpoint: endpoint.into(),
-                session_id: self.key_of(&session),
-                base_url: self.way.base_url.clone(),
-                payment_page: self.way.pays,
-                ..Default::default()
-            },
-            params,
-            creates_message: false,
-            named_message: None,
-            opens: None,
-        };
-        if session.is_weak() {
-            call.note_weak_session();
-        }
-        Ok(call)
+        let options = Options { email, password, forum_password, ..Options::default() };
+        let guest = if leave_guest { GuestChoice::Other } else { GuestChoice::Unstated };
+        let mut request =
+            self.account_request(AccountAction::Options(Asked::Options(Box::new(options)), guest), env);
+        request.asker.forum = forum;
+        request.next_session_id = next.key();
+        Ok(request)
     }
 }
 
@@ -287,12 +264,12 @@ pub fn page_size(asked: &v1::ReadRequest) -> Result<usize, Status> {
 }
 
 /// Where a stream is to go on.
-pub fn bookmark(asked: v1::WatchRequest) -> Result<Option<v1::Bookmark>, Status> {
-    match asked.after {
+pub fn bookmark(asked: &v1::WatchRequest) -> Result<Option<v1::Bookmark>, Status> {
+    match &asked.after {
         Some(bookmark) if bookmark.ids.len() > BOOKMARK_MAX => {
             Err(Status::invalid_argument(format!("after has more than {BOOKMARK_MAX} ids")))
         }
-        after => Ok(after),
+        after => Ok(after.clone()),
     }
 }
 

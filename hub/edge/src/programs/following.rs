@@ -6,13 +6,12 @@ use tonic::{Request, Response, Status};
 
 use super::{
     asked::{self, Caller},
-    messages::answered,
     service::ForumRpc,
     status,
 };
 use crate::{
-    answer::in_time,
-    gateway::{CallError, Events, SiteCall, SiteVisitor},
+    ask::in_time,
+    gateway::{CallError, Events, FromReply, Query, SiteCall, SiteQuery, SiteVisitor},
     watching::Place,
 };
 
@@ -36,8 +35,7 @@ impl ForumRpc {
         caller: &Caller,
         seat: Option<u64>,
     ) -> Result<Events, Status> {
-        let (v1::EventsRequest { forum, cursor, site, .. }, within) =
-            (request.get_ref(), asked::within(request.metadata(), self.read_within));
+        let v1::EventsRequest { forum, cursor, site, .. } = request.get_ref();
         let cursor =
             Some(cursor).filter(|cursor| !cursor.is_empty()).map(|cursor| cursor.parse()).transpose();
         let cursor = cursor.map_err(|_| {
@@ -47,9 +45,7 @@ impl ForumRpc {
             return Err(Status::invalid_argument("give either `forum` or `site`"));
         }
         if site.is_empty() {
-            let call = caller.reads(forum, &*self.env)?;
-            return answered(within, CallError::Timeout, self.forums.events(call, cursor, seat, within))
-                .await;
+            return self.ask(request, caller.reads(forum, Query::Events { cursor, seat }, &*self.env)?).await;
         }
         let visitor = SiteVisitor {
             session_id: caller.session_key(),
@@ -57,10 +53,12 @@ impl ForumRpc {
             from: caller.client().from,
             is_local: caller.client().is_local,
         };
+        let within = asked::within(request.metadata(), self.read_within);
         let request = v1::SiteRequest { site: site.clone(), ..Default::default() };
         let call = SiteCall { request, visitor: Some(visitor), base_url: String::new() };
-        in_time(self.forums.site_events(call, cursor, within), within, CallError::Timeout)
+        in_time(self.forums.site(call, SiteQuery::Events(cursor), within), within, CallError::Timeout)
             .await
+            .map(Events::from_reply)
             .map_err(|error| status::of_site(&error))
     }
 }

@@ -1,7 +1,5 @@
 //! The calls of `ForumService` that read typed messages: their bounds, and their replies.
 
-use std::time::Duration;
-
 use bytes::Bytes;
 use data_encoding::HEXLOWER;
 use loop_atomjump::find::Wanted;
@@ -9,87 +7,65 @@ use loop_proto::v1;
 use sha2::{Digest, Sha256};
 use tonic::{Request, Status};
 
-use super::{
-    asked::{self, message_id},
-    service::ForumRpc,
-    status,
-};
+use super::{asked, service::ForumRpc, status};
 use crate::{
-    answer::in_time,
-    gateway::{CallError, ClientCall, MessageError, Span},
+    ask,
+    gateway::{FromReply, Query, Read, Span},
 };
 
 const PAGE_DEFAULT: usize = 25;
 const PAGE_MAX: usize = 500;
 const COUNTED_MAX: usize = 100;
 
-/// What comes of a call; `late`, if nothing does in time.
-pub(super) async fn answered<T>(
-    within: Duration,
-    late: CallError,
-    call: impl Future<Output = Result<T, MessageError>>,
-) -> Result<T, Status> {
-    in_time(call, within, late).await.map_err(|error| status::of_message(&error))
-}
-
 impl ForumRpc {
+    /// Makes a read, and waits for as long as its request allows. `R` is the type of reply that its query names.
+    pub(crate) async fn ask<R: FromReply, T: Sync>(
+        &self,
+        request: &Request<T>,
+        read: Read,
+    ) -> Result<R, Status> {
+        let usual =
+            if matches!(read.query, Query::Search(_)) { self.search_within } else { self.read_within };
+        let within = asked::within(request.metadata(), usual);
+        ask::read(&*self.forums, read, within).await.map_err(|error| status::of_message(&error))
+    }
+
+    /// Makes the read that the caller of a request asks for in a forum.
+    pub(super) async fn ask_in<R: FromReply, T: Sync>(
+        &self,
+        request: &Request<T>,
+        forum: &str,
+        query: Query,
+    ) -> Result<R, Status> {
+        let read = self.reader(request).await?.reads(forum, query, &*self.env)?;
+        self.ask(request, read).await
+    }
+
     pub(super) async fn list(
         &self,
         request: &Request<v1::ListMessagesRequest>,
     ) -> Result<v1::MessagePage, Status> {
-        let (call, page, within) = self.page_call(request).await?;
-        answered(within, CallError::Timeout, self.forums.list(call, page, within)).await
+        let (span, limit) = page_of(request.get_ref())?;
+        self.ask_in(request, &request.get_ref().forum, Query::Page(span, limit)).await
     }
 
     pub(crate) async fn list_json(
         &self,
         request: &Request<v1::ListMessagesRequest>,
     ) -> Result<Bytes, Status> {
-        let (call, page, within) = self.page_call(request).await?;
-        answered(within, CallError::Timeout, self.forums.list_json(call, page, within)).await
-    }
-
-    async fn page_call(
-        &self,
-        request: &Request<v1::ListMessagesRequest>,
-    ) -> Result<(ClientCall, (Span, usize), Duration), Status> {
-        let (asked, within) = (request.get_ref(), asked::within(request.metadata(), self.read_within));
-        let limit = match usize::try_from(asked.limit) {
-            Ok(0) => PAGE_DEFAULT,
-            Ok(limit @ ..=PAGE_MAX) => limit,
-            _ => return Err(Status::invalid_argument(format!("limit is at most {PAGE_MAX}"))),
-        };
-        let span = match (asked.before.as_str(), asked.after.as_str()) {
-            ("", "") => Ok(Span::Newest),
-            (before, "") => before.parse().map(Span::Before),
-            ("", after) => after.parse().map(Span::After),
-            _ => return Err(Status::invalid_argument("give `before` or `after`, not both")),
-        };
-        let span = span.map_err(|_| {
-            Status::invalid_argument(
-                "`before` and `after` take a message's id, or `older` or `newer` of a page",
-            )
-        })?;
-        let call = self.reader(request).await?.reads(&asked.forum, &*self.env)?;
-        Ok((call, (span, limit), within))
-    }
-
-    pub(super) async fn get(&self, request: &Request<v1::MessageLocator>) -> Result<v1::ChatMessage, Status> {
-        let (asked, within) = (request.get_ref(), asked::within(request.metadata(), self.read_within));
-        let call = self.reader(request).await?.reads(&asked.forum, &*self.env)?;
-        answered(within, CallError::Timeout, self.forums.get(call, message_id(asked.id)?, within)).await
+        let (span, limit) = page_of(request.get_ref())?;
+        self.ask_in(request, &request.get_ref().forum, Query::PageAsJson(span, limit)).await
     }
 
     pub(super) async fn search(
         &self,
         request: &Request<v1::SearchMessagesRequest>,
     ) -> Result<v1::SearchPage, Status> {
-        let (asked, within) = (request.get_ref(), asked::within(request.metadata(), self.search_within));
+        let asked = request.get_ref();
         let wanted = Wanted::new(&asked.q, usize::try_from(asked.page.max(1)).unwrap_or(0))
             .map_err(Status::invalid_argument)?;
-        let call = self.reader(request).await?.reads(&asked.forum, &*self.env)?;
-        let mut pages =
-            answered(within, CallError::Timeout, self.forums.find(call, wanted, within)).await?.into_iter();
+        let pages: Vec<v1::SearchPage> = self.ask_in(request, &asked.forum, Query::Search(wanted)).await?;
+        let mut pages = pages.into_iter();
         let first = pages.next().unwrap_or_default();
         let digest = |page| {
             let json = serde_json::to_vec(&page).expect("it has only plain values");
@@ -102,19 +78,38 @@ impl ForumRpc {
         &self,
         request: &Request<v1::CountMessagesRequest>,
     ) -> Result<Vec<v1::ForumCount>, Status> {
-        let (forums, within) =
-            (&request.get_ref().forum, asked::within(request.metadata(), self.read_within));
+        let forums = &request.get_ref().forum;
         if !(1..=COUNTED_MAX).contains(&forums.len()) {
             return Err(Status::invalid_argument(format!("give `forum` 1 to {COUNTED_MAX} times")));
         }
         let caller = self.reader(request).await?;
-        let calls =
-            forums.iter().map(|forum| caller.reads(forum, &*self.env)).collect::<Result<_, Status>>()?;
-        let counts = answered(within, CallError::Timeout, self.forums.count(calls, within)).await?;
+        let targets = forums.iter().map(|forum| caller.target(forum)).collect::<Result<_, Status>>()?;
+        // An index page is charged to its first forum, as one look into that forum's history.
+        let read = caller.reads(&forums[0], Query::Counts(targets), &*self.env)?;
+        let counts: Vec<v1::ForumCount> = self.ask(request, read).await?;
         Ok(counts
             .into_iter()
             .zip(forums)
             .map(|(count, forum)| v1::ForumCount { forum: forum.clone(), ..count })
             .collect())
     }
+}
+
+/// Returns which messages a page is to have, and how many at most.
+fn page_of(asked: &v1::ListMessagesRequest) -> Result<(Span, usize), Status> {
+    let limit = match usize::try_from(asked.limit) {
+        Ok(0) => PAGE_DEFAULT,
+        Ok(limit @ ..=PAGE_MAX) => limit,
+        _ => return Err(Status::invalid_argument(format!("limit is at most {PAGE_MAX}"))),
+    };
+    let span = match (asked.before.as_str(), asked.after.as_str()) {
+        ("", "") => Ok(Span::Newest),
+        (before, "") => before.parse().map(Span::Before),
+        ("", after) => after.parse().map(Span::After),
+        _ => return Err(Status::invalid_argument("give `before` or `after`, not both")),
+    };
+    let span = span.map_err(|_| {
+        Status::invalid_argument("`before` and `after` take a message's id, or `older` or `newer` of a page")
+    })?;
+    Ok((span, limit))
 }

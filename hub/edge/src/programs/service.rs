@@ -3,18 +3,17 @@
 use std::{sync::Arc, time::Duration};
 
 use futures::stream::BoxStream;
-use loop_atomjump::{Revision, normalize, options::Outcome};
+use loop_atomjump::{Revision, Words, normalize, options::Outcome};
 use loop_proto::{
     ids::MessageId,
     overload::Resource,
     v1::{
-        self, BotRight, Endpoint,
+        self, BotRight,
         forum_service_server::{ForumService, ForumServiceServer},
         site_request::Action,
         site_service_server::SiteService,
     },
 };
-use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tonic::{Code, Request, Response, Status};
 
@@ -23,10 +22,12 @@ use super::{
     events, status,
 };
 use crate::{
-    answer::{GRACE, in_time},
+    ask::{self, in_time},
     config::HttpConfig,
     environment::Environment,
-    gateway::{CallError, ClientCall, ForumError, Forums, Identified, write},
+    gateway::{
+        AccountAction, AccountReply, AccountRequest, CallError, Forums, Identified, Query, Read, write,
+    },
     session::Session,
     sites,
     watching::Watching,
@@ -83,7 +84,7 @@ impl ForumRpc {
         let within = asked::within(request.metadata(), self.read_within);
         let right = in_time(self.forums.authenticate(token, within), within, CallError::Timeout).await;
         let refuse = |code, why: String, reason| Err(status::told(code, why, reason, None));
-        match (right.map_err(|error| status::of_message(&error))?, needed) {
+        match (right.map_err(|error| status::unserved(&error))?, needed) {
             (None, _) => {
                 refuse(Code::Unauthenticated, "this token is unknown, or was revoked".to_owned(), "BAD_TOKEN")
             }
@@ -106,10 +107,9 @@ impl ForumRpc {
         self.caller(request, Some(BotRight::Write)).await?.with_session()
     }
 
-    async fn manage_account<T: Sync>(&self, request: &Request<T>, call: ClientCall) -> Result<(), Status> {
-        let within = asked::within(request.metadata(), self.write_within);
-        let done = in_time(self.forums.manage_account(call, within), within, CallError::Indeterminate);
-        done.await.map_err(|error| status::of_site(&error))
+    /// Makes a request about an account, and waits for as long as `request` allows.
+    async fn account<T: Sync>(&self, request: &Request<T>, asked: AccountRequest) -> Identified {
+        ask::account(&*self.forums, asked, asked::within(request.metadata(), self.write_within)).await
     }
 
     /// What needs a role is checked by the caller's role in the site.
@@ -130,15 +130,6 @@ impl ForumRpc {
     pub fn server(self) -> ForumServer {
         ForumServiceServer::new(self).max_decoding_message_size(REQUEST_BYTES_MAX)
     }
-}
-
-/// What comes of a call; `late`, if nothing does in time.
-async fn served<T>(
-    within: Duration,
-    late: CallError,
-    call: impl Future<Output = Result<T, ForumError>>,
-) -> Result<T, Status> {
-    in_time(call, within, late).await.map_err(|error| status::refused(&error))
 }
 
 #[tonic::async_trait]
@@ -196,15 +187,15 @@ impl ForumService for ForumRpc {
     }
 
     async fn log_in(&self, request: Request<v1::LogInRequest>) -> Result<Response<v1::LogInReply>, Status> {
-        let within = asked::within(request.metadata(), self.write_within);
         let caller = self.caller(&request, None).await?.with_session()?;
-        let call = caller.identifies(request.get_ref(), &*self.env)?;
         let session = caller.session(&*self.env);
         let next = session.next(&*self.env);
-        let told = timeout(within + GRACE, self.forums.log_in(call, next.key(), within)).await;
-        let late = |_| status::unserved(&CallError::Indeterminate);
-        let Identified { answer, goes_on_as_next } = told.map_err(late)?;
-        let user_id = match answer.map_err(|error| status::unserved(&error))? {
+        let login = caller.logs_in(request.get_ref(), &next, &*self.env)?;
+        let Identified { reply, goes_on_as_next } = self.account(&request, login).await;
+        let AccountReply::Outcome(outcome) = reply.map_err(|error| status::unserved(&error))? else {
+            unreachable!("a login is answered with its outcome")
+        };
+        let user_id = match outcome {
             Outcome::LoggedIn { user, .. } | Outcome::NewUser(Some(user)) => user,
             Outcome::ForumOpened | Outcome::NewUser(None) => 0,
             Outcome::ForumIncorrectPassword { .. } => {
@@ -228,7 +219,8 @@ impl ForumService for ForumRpc {
         request: Request<v1::LogOutRequest>,
     ) -> Result<Response<v1::LogOutReply>, Status> {
         let caller = self.caller(&request, None).await?.with_session()?;
-        self.manage_account(&request, caller.call(Endpoint::Logout, &[], &*self.env)?).await?;
+        let logout = caller.account_request(AccountAction::LogOut, &*self.env);
+        self.account(&request, logout).await.reply.map_err(|error| status::unserved(&error))?;
         Ok(Response::new(v1::LogOutReply {}))
     }
 
@@ -236,10 +228,8 @@ impl ForumService for ForumRpc {
         &self,
         request: Request<v1::WhoAmIRequest>,
     ) -> Result<Response<v1::WhoAmIReply>, Status> {
-        let within = asked::within(request.metadata(), self.read_within);
-        let call = self.reader(&request).await?.with_session()?.call(Endpoint::Session, &[], &*self.env)?;
-        let found = in_time(self.forums.who_is(call, within), within, CallError::Timeout).await;
-        found.map(Response::new).map_err(|error| status::unserved(&error))
+        let asker = self.reader(&request).await?.with_session()?.asker(None, &*self.env);
+        self.ask(&request, Read { asker, query: Query::Identity }).await.map(Response::new)
     }
 
     async fn request_password_reset(
@@ -249,10 +239,15 @@ impl ForumService for ForumRpc {
         let v1::PasswordResetRequest { email, language } = request.get_ref();
         let email =
             normalize::address(email).ok_or_else(|| Status::invalid_argument("`email` is no address"))?;
-        let fields = [("email", email.as_str()), ("lang", language.as_str())];
-        let call = self.caller(&request, None).await?.call(Endpoint::ClearPass, &fields, &*self.env)?;
-        self.manage_account(&request, call).await?;
-        Ok(Response::new(v1::PasswordResetReply {}))
+        let caller = self.caller(&request, None).await?;
+        let mut reset = caller.account_request(AccountAction::ResetPassword(Some(email)), &*self.env);
+        reset.language = Words::chosen(Some(language), None, None);
+        match self.account(&request, reset).await.reply.map_err(|error| status::unserved(&error))? {
+            AccountReply::NoMail => Err(Status::failed_precondition(
+                "this server sends no mail: ask its operator for a new password",
+            )),
+            _ => Ok(Response::new(v1::PasswordResetReply {})),
+        }
     }
 
     async fn post(&self, request: Request<v1::PostRequest>) -> Result<Response<v1::PostReply>, Status> {
@@ -292,21 +287,17 @@ impl ForumService for ForumRpc {
     }
 
     async fn read(&self, request: Request<v1::ReadRequest>) -> Result<Response<v1::ReadReply>, Status> {
-        let within = asked::within(request.metadata(), self.read_within);
         let page = request.get_ref();
-        let (limit, before) = (asked::page_size(page)?, MessageId::new(page.before_id));
-        let call = self.reader(&request).await?.reads(&page.forum, &*self.env)?;
-        let read = self.forums.messages(call, before, limit, within);
-        served(within, CallError::Timeout, read).await.map(Response::new)
+        let query = Query::Latest(MessageId::new(page.before_id), asked::page_size(page)?);
+        self.ask_in(&request, &page.forum, query).await.map(Response::new)
     }
 
     async fn watch(&self, request: Request<v1::WatchRequest>) -> Result<Response<Self::WatchStream>, Status> {
-        let within = asked::within(request.metadata(), self.read_within);
-        let call = self.reader(&request).await?.reads(&request.get_ref().forum, &*self.env)?;
-        let after = asked::bookmark(request.into_inner())?;
-        let place = self.watching.enter(call.from).ok_or_else(status::crowded)?;
-        let followed = self.forums.follow(call, after, within);
-        let followed = served(within, CallError::Timeout, followed).await?;
+        let caller = self.reader(&request).await?;
+        let query = Query::Follow(asked::bookmark(request.get_ref())?);
+        let read = caller.reads(&request.get_ref().forum, query, &*self.env)?;
+        let place = self.watching.enter(read.asker.client.address).ok_or_else(status::crowded)?;
+        let followed = self.ask(&request, read).await?;
         Ok(Response::new(events::of(followed, place)))
     }
 
@@ -328,7 +319,10 @@ impl ForumService for ForumRpc {
         &self,
         request: Request<v1::MessageLocator>,
     ) -> Result<Response<v1::ChatMessage>, Status> {
-        self.get(&request).await.map(Response::new)
+        let asked = request.get_ref();
+        let query = Query::Message(asked::message_id(asked.id)?);
+        let message: Box<v1::ChatMessage> = self.ask_in(&request, &asked.forum, query).await?;
+        Ok(Response::new(*message))
     }
 
     async fn delete_message(

@@ -8,7 +8,7 @@ use loop_proto::{credentials::CHALLENGE, sites::Denial};
 use tonic::{Code, Status, metadata::MetadataMap};
 use tonic_types::{ErrorDetail, ErrorInfo, RetryInfo, StatusExt};
 
-use crate::gateway::{AccessRefusal, CallError, ForumError, MessageError, SiteError};
+use crate::gateway::{CallError, ForumError, MessageError, SiteError};
 
 /// When to try again, milliseconds. Clients that retry by themselves keep to it.
 pub const RETRY: &str = "grpc-retry-pushback-ms";
@@ -43,7 +43,7 @@ pub fn of_message(error: &MessageError) -> Status {
         MessageError::Forum(error) => return refused(error),
         MessageError::Revision(error) => return not_revised(*error),
         MessageError::NotAuthor => (Code::PermissionDenied, "NOT_AUTHOR"),
-        _ => return Status::not_found(error.to_string()),
+        MessageError::NotFound(_) => return Status::not_found(error.to_string()),
     };
     told(code, error.to_string(), reason, None)
 }
@@ -66,7 +66,7 @@ pub fn unserved(error: &CallError) -> Status {
     if let CallError::Denied(denial) = error {
         return denied(denial);
     }
-    if let Some(refusal) = AccessRefusal::of(error) {
+    if let CallError::Refused(refusal) = error {
         let (_, code) = refusal.statuses();
         return told(code, error.to_string(), refusal.reason(), None);
     }

@@ -15,8 +15,12 @@ use futures::{
 };
 use http::HeaderMap;
 use http_body_util::BodyExt;
-use loop_atomjump::options::Outcome;
+use loop_atomjump::{
+    Answer,
+    options::{Asked, Outcome},
+};
 use loop_proto::{
+    bots::BotToken,
     credentials::FORUM_KEY,
     ids::{ForumKey, MessageId},
     v1::{self, forum_service_server::ForumService},
@@ -30,7 +34,11 @@ use crate::{
     answer_body::AnswerBody,
     config::HttpConfig,
     environment::Environment,
-    gateway::{CallError, ClientCall, Followed, ForumError, Forums, Identified},
+    gateway::{
+        AccountAction, AccountReply, AccountRequest, CallError, FollowedLink, ForumError, Forums, Identified,
+        LinkOutcome, MessageError, Query, Read, Reply, Script, Sent, SessionKind, SiteCall, SiteError,
+        SiteQuery, write::Write,
+    },
 };
 
 const SESSION: &str = "e9kk7qp45o5r85vr5bkrfr6ran";
@@ -38,58 +46,65 @@ const SESSION: &str = "e9kk7qp45o5r85vr5bkrfr6ran";
 /// Remembers what it was asked, and refuses it if it is told to.
 #[derive(Default)]
 struct Cluster {
-    asked: Mutex<Vec<ClientCall>>,
+    reads: AtomicU8,
+    writes: Mutex<Vec<Write>>,
     refuses: Mutex<Option<ForumError>>,
 }
 
 impl Cluster {
-    fn answer<T: Send + 'static>(&self, call: ClientCall, answer: T) -> BoxFuture<'_, Result<T, ForumError>> {
-        self.asked.lock().push(call);
+    fn answer<T: Send + 'static>(&self, answer: T) -> BoxFuture<'_, Result<T, MessageError>> {
         let refused = self.refuses.lock().clone();
-        Box::pin(ready(refused.map_or(Ok(answer), Err)))
+        Box::pin(ready(refused.map_or(Ok(answer), |error| Err(error.into()))))
     }
 }
 
 impl Forums for Cluster {
-    fn post(&self, call: ClientCall, _: Duration) -> BoxFuture<'_, Result<MessageId, ForumError>> {
-        self.answer(call, MessageId::new(2868).unwrap())
+    fn read(&self, read: Read, _: Duration) -> BoxFuture<'_, Result<Reply, MessageError>> {
+        self.reads.fetch_add(1, Ordering::Relaxed);
+        let Query::Follow(bookmark) = read.query else {
+            unreachable!("no test gets this far with another query")
+        };
+        let first = v1::WatchEvent { bookmark, gap: true, ..Default::default() };
+        self.answer(Reply::Followed(stream::iter([Ok(first)]).chain(stream::pending()).boxed()))
     }
 
-    fn hide(&self, call: ClientCall, _: Duration) -> BoxFuture<'_, Result<(), ForumError>> {
-        self.answer(call, ())
+    fn write(&self, write: Write, _: Duration) -> BoxFuture<'_, Result<Sent, MessageError>> {
+        self.writes.lock().push(write);
+        self.answer(Sent::Published(MessageId::new(2868).unwrap()))
     }
 
-    fn messages(
-        &self,
-        call: ClientCall,
-        _: Option<MessageId>,
-        limit: usize,
-        _: Duration,
-    ) -> BoxFuture<'_, Result<v1::ReadReply, ForumError>> {
-        self.answer(
-            call,
-            v1::ReadReply { messages: vec![v1::ForumMessage::default(); limit], incomplete: false },
-        )
-    }
-
-    fn follow(
-        &self,
-        call: ClientCall,
-        after: Option<v1::Bookmark>,
-        _: Duration,
-    ) -> BoxFuture<'_, Result<Followed, ForumError>> {
-        let first = v1::WatchEvent { bookmark: after, gap: true, ..Default::default() };
-        self.answer(call, stream::iter([Ok(first)]).chain(stream::pending()).boxed())
-    }
-
-    fn log_in(&self, call: ClientCall, _: String, _: Duration) -> BoxFuture<'_, Identified<Outcome>> {
-        let is_right = call.params.get("pd") == Some(b"open sesame");
+    fn account(&self, request: AccountRequest, _: Duration) -> BoxFuture<'_, Identified> {
+        let is_right = matches!(request.action, AccountAction::Options(Asked::Options(options), _) if options.password == "open sesame");
         let outcome = if is_right {
             Outcome::LoggedIn { user: 414, reload: false }
         } else {
             Outcome::IncorrectPassword
         };
-        Box::pin(ready(Identified { answer: Ok(outcome), goes_on_as_next: is_right }))
+        Box::pin(ready(Identified { reply: Ok(AccountReply::Outcome(outcome)), goes_on_as_next: is_right }))
+    }
+
+    fn write_and_show(&self, _: Write, _: Script, _: Duration) -> BoxFuture<'_, Result<Answer, CallError>> {
+        unreachable!("programs call no script")
+    }
+
+    fn site(&self, _: SiteCall, _: SiteQuery, _: Duration) -> BoxFuture<'_, Result<Reply, SiteError>> {
+        unreachable!("these tests have no site")
+    }
+
+    fn follow_link(&self, _: FollowedLink, _: Duration) -> BoxFuture<'_, Result<LinkOutcome, CallError>> {
+        unreachable!("programs follow no link")
+    }
+
+    fn authenticate(
+        &self,
+        _: BotToken,
+        _: Duration,
+    ) -> BoxFuture<'_, Result<Option<v1::BotRight>, CallError>> {
+        Box::pin(ready(Ok(None)))
+    }
+
+    fn appearance(&self, _: &[u8], _: bool) -> Option<v1::Appearance> {
+        None
     }
 }
 
@@ -124,7 +139,9 @@ fn by<T>(session: &'static str, message: T) -> Request<T> {
 #[test]
 fn forum_key_is_ignored_without_the_operators_interceptor() {
     let env = Counting::default();
-    let forum = |request: &Request<()>| Caller::of(request).unwrap().reads("f", &env).unwrap().forum;
+    let forum = |request: &Request<()>| {
+        Caller::of(request).unwrap().reads("f", Query::Identity, &env).unwrap().asker.forum_key()
+    };
     let mut request = Request::new(());
     request.metadata_mut().insert_bin(FORUM_KEY, BinaryMetadataValue::from_bytes(&[7; 16]));
     assert_eq!(forum(&request), Some(ForumKey::of_name(b"f")));
@@ -164,7 +181,7 @@ async fn what_is_not_as_described_is_refused_before_anybody_is_asked() {
     }
     let read = v1::ReadRequest { forum: "f".into(), limit: 101, before_id: 0 };
     assert_eq!(service.read(Request::new(read)).await.unwrap_err().code(), Code::InvalidArgument);
-    assert!(cluster.asked.lock().is_empty());
+    assert!(cluster.writes.lock().is_empty() && cluster.reads.load(Ordering::Relaxed) == 0);
 }
 
 #[tokio::test]
@@ -179,20 +196,19 @@ async fn a_message_that_is_sent_again_is_the_same_request_and_nobody_is_told_the
     ] {
         service.post(again).await.unwrap();
     }
-    let asked = cluster.asked.lock();
+    let asked = cluster.writes.lock();
     let same: Vec<bool> = asked.iter().map(|call| call.request_id == asked[0].request_id).collect();
     assert_eq!(same, [true, true, true, false, false]);
-    let fingerprint = |index: usize| asked[index].params.get("msg_id");
+    let fingerprint = |index: usize| &asked[index].msg_id;
     assert!(fingerprint(0) == fingerprint(1) && fingerprint(0) != fingerprint(2));
     let first = &asked[0];
-    assert!(
-        first.creates_message && first.opens.is_some() && !format!("{:?}", first.request).contains(SESSION)
-    );
-    assert_eq!(first.params.get("message"), Some(&b"hello & goodbye"[..]));
+    let (logged, params) = first.encode();
+    assert!(first.creates_message() && first.opens().is_some() && !format!("{logged:?}").contains(SESSION));
+    assert_eq!(params.get("message"), Some(&b"hello & goodbye"[..]));
 }
 
 #[tokio::test]
-async fn an_implementation_of_the_released_trait_gets_each_write_as_a_call() {
+async fn a_write_takes_the_facts_about_its_client_from_metadata() {
     let (service, cluster) = service();
     let mut post = by("weak", hello());
     for (name, value) in [("origin", "https://example.org"), ("loop-proof", "17"), ("loop-site", "tea")] {
@@ -202,12 +218,13 @@ async fn an_implementation_of_the_released_trait_gets_each_write_as_a_call() {
     let stop = v1::SetTypingRequest { forum: "f".into(), typing_id: 8, stop: true, ..Default::default() };
     service.set_typing(by(SESSION, stop)).await.unwrap();
 
-    let asked = cluster.asked.lock();
-    assert_eq!(asked[0].foreign_origin(), Some("https://example.org"));
-    assert!(asked[0].has_weak_session() && !asked[0].is_sessionless());
-    assert_eq!(asked[0].params.text("proof").as_deref(), Some("17"));
-    assert_eq!(asked[0].params.text("loop-site").as_deref(), Some("tea"));
-    assert_eq!(asked[1].request.form, "passcode=f&mid=8&just_typing=on");
+    let asked = cluster.writes.lock();
+    let client = &asked[0].client;
+    assert_eq!(client.foreign_origin.as_deref(), Some("https://example.org"));
+    assert_eq!(client.session_kind, SessionKind::Weak);
+    assert_eq!(client.proof.as_deref(), Some("17"));
+    assert_eq!(client.stated_site.as_deref(), Some(&b"tea"[..]));
+    assert_eq!(asked[1].encode().0.form, "passcode=f&mid=8&just_typing=on");
 }
 
 #[tokio::test]

@@ -11,14 +11,14 @@ use tonic::{Request, Status};
 use super::{
     asked::{self, Caller, check_size, forum_name, message_id},
     keys::KeyedPost,
-    messages::answered,
     service::ForumRpc,
     status,
 };
 use crate::{
+    ask::in_time,
     gateway::{
-        CallError, Sent,
-        write::{Action, Target, V1Identity, Write},
+        Asker, CallError, Query, Read, Sent, Target,
+        write::{Action, V1Identity, Write},
     },
     request_id,
 };
@@ -44,7 +44,7 @@ impl ForumRpc {
         let post = exact_post(asked)?;
 
         let session = caller.session(&*self.env);
-        let client = caller.as_writer(&session);
+        let client = caller.in_session(&session);
         let mut write = Write {
             is_strict: true,
             msg_id: Some(String::new()),
@@ -55,8 +55,11 @@ impl ForumRpc {
 
         let sent = self.submit(request, write).await?;
         // Only the attempt that has written the message has stored its session. Any other session is not the author's.
-        let within = asked::within(request.metadata(), self.read_within);
-        let is_authors = !session.given && (!has_key || self.forums.has_session(session.key(), within).await);
+        let mut is_authors = !session.given;
+        if is_authors && has_key {
+            let asker = Asker { client: caller.in_session(&session), forum: None };
+            is_authors = self.ask(request, Read { asker, query: Query::HasSession }).await.unwrap_or(true);
+        }
         let session = is_authors.then(|| session.secret().expose().to_owned());
         Ok(match sent {
             Sent::Published(id) => v1::SendMessageReply { id: id.get(), held: false, session },
@@ -98,7 +101,7 @@ impl ForumRpc {
         let write = Write {
             msg_id: Some(keyed.fingerprint()),
             v1_identity: Some(V1Identity { request_id: v1_id, msg_id: key.clone() }),
-            ..Write::new(id, caller.as_writer(&session), forum, Action::Post(post))
+            ..Write::new(id, caller.in_session(&session), forum, Action::Post(post))
         };
 
         let id = self.submit(request, write).await?.published().map_err(|error| status::refused(&error))?;
@@ -142,14 +145,15 @@ impl ForumRpc {
 
     /// Makes a strict write with a random request id.
     fn unkeyed(&self, caller: &Caller, forum: Target, action: Action) -> Write {
-        let client = caller.as_writer(&caller.session(&*self.env));
+        let client = caller.in_session(&caller.session(&*self.env));
         Write { is_strict: true, ..Write::new(request_id::unique(&*self.env), client, forum, action) }
     }
 
     /// Submits a write, and waits for as long as its request allows.
     pub(super) async fn submit<T: Sync>(&self, request: &Request<T>, write: Write) -> Result<Sent, Status> {
         let within = asked::within(request.metadata(), self.write_within);
-        answered(within, CallError::Indeterminate, self.forums.submit(write, within)).await
+        let sent = in_time(self.forums.write(write, within), within, CallError::Indeterminate).await;
+        sent.map_err(|error| status::of_message(&error))
     }
 }
 

@@ -16,9 +16,10 @@ use serde_json::{Value, json};
 
 use super::{Answered, Edge, simple};
 use crate::{
-    answer::{self, Answer, in_time},
+    answer::{self, Answer},
+    ask::in_time,
     body::waits_for_continue,
-    gateway::{CallError, Invitation},
+    gateway::{CallError, Invitation, InvitationCode},
     pages, route,
     shim::Head,
     slots::Wanted,
@@ -52,10 +53,11 @@ impl Edge {
             Err(Mistyped::Groups(_)) | Ok(None) => json!({ "state": "incomplete" }),
             Ok(Some(code)) => {
                 let within = self.config.read_within;
-                let asked = match is_of_device {
-                    true => self.gateway.device_invitation(code.to_string(), within),
-                    false => self.gateway.invitation(code.hash(), within),
+                let of_kind = match is_of_device {
+                    true => InvitationCode::Device(code.to_string()),
+                    false => InvitationCode::Peer(code.hash()),
                 };
+                let asked = self.gateway.invitation(of_kind, within);
                 match in_time(asked, within, CallError::Timeout).await {
                     Ok(invitation) => describe(&code, &invitation),
                     Err(error) => return answer::unserved(&error),

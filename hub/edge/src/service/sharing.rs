@@ -14,13 +14,11 @@ impl Edge {
     /// Somebody wants to meet others who read a forum.
     pub(super) async fn introduce(&self, request: Request<Incoming>) -> Answer {
         let Some(mount) = &self.mounts.assist else { return answer::no_such_script() };
-        let (mut parts, body) = request.into_parts();
-        let (newcomer, call) = match assist::newcomer(&parts, &self.rules, &*self.env, &*self.gateway) {
-            Ok(parsed) => parsed,
+        let (parts, body) = request.into_parts();
+        let newcomer = match assist::newcomer(&parts, &self.rules, &*self.env, &*self.gateway) {
+            Ok(newcomer) => newcomer,
             Err(refusal) => return answer::refused(refusal),
         };
-        // The check for bans needs the forum's name and the exact address, which a `Newcomer` lacks.
-        parts.extensions.insert(call);
         match mount.admits(&newcomer) {
             Ok(()) => mount.answer(Request::from_parts(parts, body), newcomer).await.map(AnswerBody::from),
             Err(error) => answer::unserved(&error),
@@ -30,6 +28,6 @@ impl Edge {
     pub(super) fn savings(&self, parts: &Parts) -> Answer {
         let Some(mount) = &self.mounts.assist else { return answer::no_such_script() };
         let asker = assist::newcomer(parts, &self.rules, &*self.env, &*self.gateway);
-        asker.map_or_else(answer::refused, |(asker, _)| assist::savings(&**mount, parts, asker))
+        asker.map_or_else(answer::refused, |asker| assist::savings(&**mount, parts, asker))
     }
 }

@@ -10,7 +10,7 @@ use crate::{
     answer::Answer,
     api::Api,
     body::BodyError,
-    programs::{self, Services, Way, health::Readiness},
+    programs::{self, Way, health::Readiness},
     readiness,
     shim::{self, Head},
     slots::Wanted,
@@ -18,7 +18,7 @@ use crate::{
 
 impl Edge {
     /// A program's call, which is bounded as a browser's form is.
-    pub(super) async fn program(&self, services: &Services, request: Request<Incoming>) -> Answer {
+    pub(super) async fn program(&self, request: Request<Incoming>) -> Answer {
         if programs::reflection::is_path(request.uri().path()) {
             return match self.watching.enter(self.sender(&request)) {
                 Some(place) => programs::reflection::answer(request, place).await,
@@ -60,7 +60,7 @@ impl Edge {
         let Some(_slot) = self.slots.take(Wanted::of_program(parts.uri.path())) else {
             return programs::overloaded();
         };
-        let answer = services.answer(parts, way, form.bytes.clone()).await;
+        let answer = self.services.answer(parts, way, form.bytes.clone()).await;
         match follower {
             Some(follower) => follower.lasting_for(answer),
             None => answer,
@@ -68,15 +68,10 @@ impl Edge {
     }
 
     /// A request to `/api/v1`. The body is left in `unread` if nobody reads it.
-    pub(super) async fn api(
-        &self,
-        services: &Services,
-        parts: &Parts,
-        unread: &mut Option<Incoming>,
-    ) -> Answer {
+    pub(super) async fn api(&self, parts: &Parts, unread: &mut Option<Incoming>) -> Answer {
         let Self { rules, bodies, uploads, slots, .. } = self;
         Api {
-            rpc: &services.rpc,
+            rpc: &self.services.rpc,
             rules,
             bodies,
             uploads,

@@ -21,13 +21,21 @@ struct Told;
 
 impl Introduces for Told {
     fn admits(&self, newcomer: &Newcomer) -> Result<(), CallError> {
-        let is_crowded = newcomer.forum == ForumKey::of_name(b"crowded");
+        let is_crowded = newcomer.forum.key == ForumKey::of_name(b"crowded");
         if is_crowded { Err(CallError::TooFast(3)) } else { Ok(()) }
     }
 
     fn answer(&self, _: Request<Incoming>, newcomer: Newcomer) -> BoxFuture<'_, Response<Full<Bytes>>> {
-        let told = format!("{} {}", newcomer.session_id, newcomer.forum == ForumKey::of_name(b"cats"));
+        let told = format!("{} {}", newcomer.session_id, newcomer.forum.key == ForumKey::of_name(b"cats"));
         Box::pin(std::future::ready(Response::new(Full::from(told))))
+    }
+
+    fn is_site_origin(&self, _: &str) -> bool {
+        false
+    }
+
+    fn savings(&self, _: &Newcomer) -> Option<serde_json::Value> {
+        None
     }
 }
 

@@ -5,10 +5,7 @@ use std::{sync::atomic::Ordering, time::Duration};
 use http::Request;
 use http_body_util::BodyExt;
 use loop_atomjump::{Answer, download};
-use loop_hub_edge::{
-    HttpConfig, Probes,
-    gateway::{CallError, Opening},
-};
+use loop_hub_edge::{HttpConfig, Probes, gateway::CallError};
 use loop_proto::{
     ids::{ForumKey, MessageId},
     v1::Endpoint,
@@ -134,7 +131,7 @@ async fn a_browser_without_a_session_gets_one_and_a_robot_does_not() {
     assert_eq!(read.header("set-cookie"), None);
     let asked = server.last_asked();
     assert_eq!(asked.request.session_id, "");
-    assert!(asked.call().opens.is_none());
+    assert!(asked.write.is_none());
 
     let window = server.get("/init-sessions.php").await;
     assert!(window.header("set-cookie").is_some() && window.text().contains("front/close.js"));
@@ -229,7 +226,7 @@ async fn a_callback_is_a_name_or_nothing() {
     let urlencoded = ("Content-Type", "application/x-www-form-urlencoded; charset=UTF-8");
     let post = server.request("POST", "/search-chat.php", &[urlencoded], form).await;
     assert!(post.text().starts_with("({"));
-    assert_eq!(server.last_asked().call().forum, Some(ForumKey::of_name(b"f")));
+    assert_eq!(server.last_asked().asker.forum_key(), Some(ForumKey::of_name(b"f")));
     server.stop().await;
 }
 
@@ -238,25 +235,27 @@ async fn writes_go_in_by_the_writing_door_and_only_they() {
     let server = start_usual().await;
     server.get(COMMIT).await;
     let first = server.last_asked();
-    assert!(first.writes && first.call().creates_message);
-    assert_eq!(first.call().opens, Some(Opening { name: "ajps_test".into(), general: "".into() }));
+    let post = first.write.unwrap();
+    assert!(post.creates_message());
+    assert_eq!(post.opens(), Some(&b"ajps_test"[..]));
+    assert!(post.forum.general.is_empty());
     assert_eq!(first.within, HttpConfig::default().write_within);
     assert!(first.request.session_id.starts_with("e9k") && first.request.session_id != SESSION);
 
     server.get(&COMMIT.replace("shout_id=", "shout_id=2867").replace("jQuery1_2", "jQuery1_77")).await;
-    let again = server.last_asked();
-    assert_eq!(again.call().request_id, first.call().request_id, "a re-send is the same request");
-    assert_eq!((again.call().creates_message, again.call().named_message), (false, MessageId::new(2867)));
+    let again = server.last_asked().write.unwrap();
+    assert_eq!(again.request_id, post.request_id, "a re-send is the same request");
+    assert_eq!((again.creates_message(), again.typing_id()), (false, MessageId::new(2867)));
 
     let wrong = server.get(&COMMIT.replace("21633478", "1")).await;
     assert_eq!(wrong.status, 200);
     let asked = server.last_asked();
-    assert!(!asked.writes && asked.endpoint() == Endpoint::Shout);
-    assert_eq!(asked.call().opens, None, "reading opens no forum");
+    assert_eq!(asked.endpoint(), Endpoint::Shout);
+    assert!(asked.write.is_none(), "reading opens no forum");
     assert_eq!(asked.within, HttpConfig::default().read_within);
 
     server.request("HEAD", COMMIT, &[], b"").await;
-    assert!(!server.last_asked().writes);
+    assert!(server.last_asked().write.is_none());
 
     let before = server.asked().len();
     let nothing = server.get("/de.php?callback=cb&passcode=f&mid=1%20or%201=1").await;
@@ -308,14 +307,17 @@ async fn a_plugins_script_is_asked_as_a_task_is_told_and_what_it_says_is_data() 
     assert_eq!(&asked.request.query[..], b"callback=jQuery1_2&passcode=f");
     assert_eq!(&asked.request.form[..], b"id=7");
     assert!(asked.request.session_id.starts_with("e9k") && asked.request.session_id != SESSION);
-    assert_eq!((server.fetched(), asked.call().is_foreign), (vec!["plugins/help/say.php".to_owned()], false));
+    assert_eq!(
+        (server.fetched(), asked.asker.client.is_foreign),
+        (vec!["plugins/help/say.php".to_owned()], false)
+    );
 
     // A page of another site has the browser ask, with its cookies, or a picture in a message does.
     let elsewhere = [COOKIE, ("Referer", "http://evil.example/")];
     let picture = [COOKIE, ("Sec-Fetch-Site", "same-origin"), ("Sec-Fetch-Dest", "image")];
     for headers in [&elsewhere[..], &picture] {
         server.request("GET", "/plugins/help/say.php?passcode=f", headers, b"").await;
-        assert!(server.last_asked().call().is_foreign, "{headers:?}");
+        assert!(server.last_asked().asker.client.is_foreign, "{headers:?}");
     }
     for path in ["/plugins/say.php", "/plugins/help/../../bck.php", "/plugins/help/a.php/b.php"] {
         assert_eq!(server.get(path).await.status, 404, "{path}");
@@ -337,7 +339,11 @@ async fn a_form_counts_however_it_is_sent_and_beside_any_other_body_the_address(
         let headers = [("Content-Type", kind)];
         let read = server.request("POST", "/search-chat.php?passcode=f", &headers, body.as_bytes()).await;
         assert_eq!(read.status, 200, "{kind}");
-        assert_eq!(server.last_asked().call().forum, Some(ForumKey::of_name(forum.as_bytes())), "{kind}");
+        assert_eq!(
+            server.last_asked().asker.forum_key(),
+            Some(ForumKey::of_name(forum.as_bytes())),
+            "{kind}"
+        );
     }
     // Short enough as it is sent, and too long as pairs.
     let long = parts.replace("a&b=c", &"é".repeat(15_000));
@@ -373,7 +379,7 @@ async fn balancers_are_told_that_a_hub_is_there_and_other_sites_read_what_is_our
 #[tokio::test]
 async fn a_download_is_json_without_a_callback_or_a_file_with_a_name() {
     let server = start(HttpConfig::default(), |asked| {
-        let content_type = match asked.call().params.get("format") {
+        let content_type = match asked.params.get("format") {
             Some(b"csv") => download::CSV,
             Some(b"excel") => download::XLSX,
             _ => "text/html; charset=UTF-8",
@@ -385,9 +391,9 @@ async fn a_download_is_json_without_a_callback_or_a_file_with_a_name() {
     has_exactly(&json, &[HTML, EXPIRES, NO_STORE, PRAGMA]);
     assert_eq!((json.text(), json.header("content-disposition")), ("{}", None));
     let asked = server.last_asked();
-    assert_eq!((asked.endpoint(), asked.writes), (Endpoint::Download, false));
+    assert_eq!((asked.endpoint(), asked.write.is_some()), (Endpoint::Download, false));
     assert_eq!(asked.within, HttpConfig::default().download_within);
-    assert_eq!(asked.call().forum, Some(ForumKey::of_name(b"f")));
+    assert_eq!(asked.asker.forum_key(), Some(ForumKey::of_name(b"f")));
     for (format, name) in [("csv", "messages.csv"), ("excel", "messages.xlsx")] {
         let file = server.get(&format!("/api/download.php?passcode=f&format={format}")).await;
         let disposition = format!("attachment; filename={name}");
@@ -434,9 +440,9 @@ async fn a_search_is_asked_in_a_forum_and_answered_byte_for_byte() {
     let found = server.request("GET", "/api/search?passcode=f&q=tea&page=2", &[COOKIE], b"").await;
     assert_eq!((found.text(), found.header("content-type")), ("{}", Some("application/json")));
     let asked = server.last_asked();
-    assert_eq!((asked.writes, asked.within), (false, HttpConfig::default().search_within));
+    assert_eq!((asked.write.is_some(), asked.within), (false, HttpConfig::default().search_within));
     assert_eq!(
-        (asked.call().forum, asked.call().params.get("q")),
+        (asked.asker.forum_key(), asked.params.get("q")),
         (Some(ForumKey::of_name(b"f")), Some(&b"tea"[..]))
     );
     assert_eq!(server.get("/search?q=tea").await.status, 400);

@@ -192,7 +192,7 @@ async fn one_connection_too_many_takes_the_place_of_an_idle_one_or_is_told_that_
 async fn who_reads_no_answer_is_cut_off_where_others_need_the_memory() {
     const MIB: usize = 1 << 20;
     let long = |asked: &Asked| {
-        let mib = if asked.call().params.has("longer") { 24 } else { 16 };
+        let mib = if asked.params.has("longer") { 24 } else { 16 };
         Ok(Answer { status: 200, body: vec![b'x'; mib * MIB], ..Answer::default() })
     };
     let server = start(HttpConfig { untaken_bytes_max: 30 * MIB, ..HttpConfig::default() }, long).await;

@@ -15,18 +15,28 @@ use std::{
 
 use bytes::Bytes;
 use futures::{
-    future::BoxFuture,
-    stream::{self, BoxStream, StreamExt},
+    future::{BoxFuture, ready},
+    stream::{self, StreamExt},
 };
-use loop_atomjump::Answer;
+use loop_atomjump::{Answer, options};
 use loop_hub_edge::{
     Environment, HttpConfig, Mounts,
-    gateway::{CallError, Change, ClientCall, Downloaded, Gateway, Identified, Published, UploadError},
+    gateway::{
+        self, AccountAction, AccountReply, AccountRequest, Asker, CallError, Change, Downloaded, Files,
+        FollowedLink, Forums, Gateway, Hosting, Identified, Invitation, InvitationCode, LinkOutcome,
+        MessageError, Published, Query, Read, Reply, ScriptOutput, Sent, SiteCall, SiteError, SiteQuery,
+        UploadError, write::Write,
+    },
     serve,
 };
 use loop_net::io::{Acceptor, BoxedConnection, TcpAcceptor};
 use loop_proto::{
+    bots::BotToken,
     content::{ContentHash, type_of},
+    exposure::Exposure,
+    php_params::Params,
+    session::IdempotencyKey,
+    uploads::UploadName,
     v1::{self, Endpoint},
 };
 use parking_lot::Mutex;
@@ -44,8 +54,9 @@ use tokio_util::sync::CancellationToken;
 #[derive(Clone)]
 pub struct Asked {
     pub request: v1::ClientRequest,
-    call: Option<ClientCall>,
-    pub writes: bool,
+    pub asker: Asker,
+    pub params: Params,
+    pub write: Option<Arc<Write>>,
     pub within: Duration,
 }
 
@@ -54,8 +65,10 @@ impl Asked {
         self.request.endpoint()
     }
 
-    pub fn call(&self) -> &ClientCall {
-        self.call.as_ref().expect("a call, not a file")
+    fn of(asker: Asker, script: gateway::Script, within: Duration) -> Self {
+        let gateway::Script { endpoint, params, query, form } = script;
+        let request = v1::ClientRequest { query, form, ..asker.client.request(endpoint) };
+        Self { request, asker, params, write: None, within }
     }
 }
 
@@ -99,89 +112,95 @@ impl Scripted {
         tokio::time::sleep(delay).await;
         (self.script)(&asked)
     }
-
-    fn answer(
-        &self,
-        call: ClientCall,
-        within: Duration,
-        writes: bool,
-    ) -> BoxFuture<'_, Result<Answer, CallError>> {
-        let asked = Asked { request: call.request.clone(), call: Some(call), writes, within };
-        Box::pin(self.serve(asked))
-    }
 }
 
 /// A download with this body is streamed, and then fails.
 pub const BREAKS_OFF: &[u8] = b"the first part";
 
-impl Gateway for Scripted {
-    fn write(&self, call: ClientCall, within: Duration) -> BoxFuture<'_, Result<Answer, CallError>> {
-        self.answer(call, within, true)
+fn downloaded(answer: Answer) -> Downloaded {
+    if answer.body != BREAKS_OFF {
+        return Downloaded::Whole(answer);
     }
+    let failure = async {
+        tokio::time::sleep(Duration::from_millis(100)).await;
+        Err(CallError::NoPeer)
+    };
+    let parts = stream::iter([Ok(Bytes::from(answer.body))]).chain(stream::once(failure)).boxed();
+    Downloaded::Streamed { content_type: answer.content_type, parts }
+}
 
-    fn read(&self, call: ClientCall, within: Duration) -> BoxFuture<'_, Result<Answer, CallError>> {
-        self.answer(call, within, false)
-    }
-
-    fn account(&self, call: ClientCall, next: String, within: Duration) -> BoxFuture<'_, Identified> {
-        // Whoever gives a password is logged in.
-        let goes_on_as_next = call.params.non_empty("pd").is_some();
-        let answer = self.answer(call, within, false);
+impl Forums for Scripted {
+    fn read(&self, read: Read, within: Duration) -> BoxFuture<'_, Result<Reply, MessageError>> {
         Box::pin(async move {
-            if goes_on_as_next {
-                self.next.lock().push(next);
-            }
-            Identified { answer: answer.await, goes_on_as_next }
+            let Query::Script(script, output) = read.query else { return Err(CallError::NoPeer.into()) };
+            let told = self.serve(Asked::of(read.asker, script, within)).await?;
+            Ok(match output {
+                ScriptOutput::Rendered | ScriptOutput::Search => Reply::Answer(told),
+                ScriptOutput::Download => Reply::Downloaded(downloaded(told)),
+                ScriptOutput::Changes(through) => {
+                    let first = Change::List { through: through.unwrap_or(0) + 1, json: told.body.into() };
+                    Reply::Changes(stream::iter([first]).chain(stream::pending()).boxed())
+                }
+                ScriptOutput::Plugin(path) => {
+                    self.fetched.lock().push(path);
+                    Reply::Bytes(told.body.into())
+                }
+            })
         })
     }
 
-    fn watch(
+    fn write_and_show(
         &self,
-        call: ClientCall,
-        through: Option<u64>,
+        write: Write,
+        script: gateway::Script,
         within: Duration,
-    ) -> BoxFuture<'_, Result<BoxStream<'static, Change>, CallError>> {
-        let told = self.answer(call, within, false);
-        Box::pin(async move {
-            let json = Bytes::from(told.await?.body);
-            let first = Change::List { through: through.unwrap_or(0) + 1, json };
-            Ok(stream::iter([first]).chain(stream::pending()).boxed())
-        })
+    ) -> BoxFuture<'_, Result<Answer, CallError>> {
+        let asker = Asker { client: write.client.clone(), forum: Some(write.forum.clone()) };
+        Box::pin(self.serve(Asked { write: Some(Arc::new(write)), ..Asked::of(asker, script, within) }))
     }
 
-    fn download(&self, call: ClientCall, within: Duration) -> BoxFuture<'_, Result<Downloaded, CallError>> {
-        let answer = self.answer(call, within, false);
-        Box::pin(async move {
-            let answer = answer.await?;
-            if answer.body != BREAKS_OFF {
-                return Ok(Downloaded::Whole(answer));
-            }
-            let failure = async {
-                tokio::time::sleep(Duration::from_millis(100)).await;
-                Err(CallError::NoPeer)
-            };
-            let parts = stream::iter([Ok(Bytes::from(answer.body))]).chain(stream::once(failure)).boxed();
-            Ok(Downloaded::Streamed { content_type: answer.content_type, parts })
-        })
+    fn account(&self, request: AccountRequest, _: Duration) -> BoxFuture<'_, Identified> {
+        // Whoever gives a password is logged in.
+        let goes_on_as_next = matches!(&request.action, AccountAction::Options(options::Asked::Options(form), _) if !form.password.is_empty());
+        if goes_on_as_next {
+            self.next.lock().push(request.next_session_id);
+        }
+        let reply = Ok(AccountReply::Outcome(options::Outcome::NewUser(None)));
+        Box::pin(ready(Identified { reply, goes_on_as_next }))
     }
 
-    fn search(&self, call: ClientCall, within: Duration) -> BoxFuture<'_, Result<Answer, CallError>> {
-        self.answer(call, within, false)
+    fn write(&self, _: Write, _: Duration) -> BoxFuture<'_, Result<Sent, MessageError>> {
+        Box::pin(ready(Err(CallError::NoPeer.into())))
     }
 
-    fn plugin<'a>(
-        &'a self,
-        script: &'a str,
-        call: ClientCall,
-        within: Duration,
-    ) -> BoxFuture<'a, Result<Bytes, CallError>> {
-        self.fetched.lock().push(script.to_owned());
-        let said = self.answer(call, within, true);
-        Box::pin(async move { Ok(Bytes::from(said.await?.body)) })
+    fn site(&self, _: SiteCall, _: SiteQuery, _: Duration) -> BoxFuture<'_, Result<Reply, SiteError>> {
+        Box::pin(ready(Err(CallError::NoPeer.into())))
     }
 
-    fn is_recovered(&self) -> bool {
-        self.is_recovered.load(Ordering::Relaxed)
+    fn follow_link(&self, _: FollowedLink, _: Duration) -> BoxFuture<'_, Result<LinkOutcome, CallError>> {
+        Box::pin(ready(Ok(LinkOutcome::Void)))
+    }
+
+    fn authenticate(
+        &self,
+        _: BotToken,
+        _: Duration,
+    ) -> BoxFuture<'_, Result<Option<v1::BotRight>, CallError>> {
+        Box::pin(ready(Ok(None)))
+    }
+
+    fn appearance(&self, _: &[u8], _: bool) -> Option<v1::Appearance> {
+        None
+    }
+}
+
+impl Files for Scripted {
+    fn is_restricted(&self, _: UploadName) -> bool {
+        false
+    }
+
+    fn is_private(&self, _: UploadName) -> bool {
+        false
     }
 
     fn has_image(&self, path: &str) -> bool {
@@ -207,6 +226,7 @@ impl Gateway for Scripted {
         &'a self,
         session: &'a str,
         sent: Bytes,
+        _: Option<IdempotencyKey>,
         _: Duration,
     ) -> BoxFuture<'a, Result<String, UploadError>> {
         let is_picture = sent.starts_with(b"JPEG");
@@ -230,6 +250,40 @@ impl Gateway for Scripted {
             tokio::time::sleep(delay).await;
             held.bytes
         })
+    }
+}
+
+impl Gateway for Scripted {
+    fn is_recovered(&self) -> bool {
+        self.is_recovered.load(Ordering::Relaxed)
+    }
+
+    fn awaits_restore(&self) -> bool {
+        false
+    }
+
+    fn hosting(&self, _: bool) -> Hosting {
+        Hosting { has_sites: false, is_sites_only: false }
+    }
+
+    fn exposure(&self) -> Exposure {
+        Exposure::UNKNOWN
+    }
+
+    fn framing_origins(&self, _: &[u8]) -> Vec<String> {
+        Vec::new()
+    }
+
+    fn link_back(&self, _: &str) -> Option<String> {
+        None
+    }
+
+    fn invitation(&self, _: InvitationCode, _: Duration) -> BoxFuture<'_, Result<Invitation, CallError>> {
+        Box::pin(ready(Ok(Invitation::default())))
+    }
+
+    fn diagnose(&self) -> (v1::HealthReport, v1::Diagnosis) {
+        (self.health(), v1::Diagnosis::default())
     }
 
     fn health(&self) -> v1::HealthReport {

@@ -15,7 +15,7 @@ use std::{
 use loop_atomjump::Rule;
 use loop_hub_consensus::log::{PROPOSE_WITHIN, ProposeError};
 use loop_proto::{
-    breakage::{self, Breakage},
+    breakage::Bug,
     ids::{ForumEpoch, ForumId, PeerId, TaskId},
     v1::{self, command},
 };
@@ -197,7 +197,7 @@ async fn confirm(
     let Some((record_id, compared)) = compare(cx, forum, peer, others, within).await else { return };
     let has_told = matches!(compared, Compared::Alone | Compared::Equal | Compared::Differs);
     let rivals = cx.log.read(|state| rivals(state, forum, peer, others));
-    if has_told && !rivals.is_empty() && !breakage::is_on(Breakage::FirstDigestWins) {
+    if has_told && !rivals.is_empty() && !Bug::FirstDigestWins.is_on() {
         for best in arbitrate(cx, forum, peer, rivals).await {
             let confirm =
                 v1::ConfirmReplica { forum_id: forum.get(), peer_id: best.get(), audit_record: record_id };
@@ -246,7 +246,7 @@ async fn repair_inherited_damage(
     others: &BTreeSet<PeerId>,
 ) {
     if cx.log.read(|state| state.forum(forum).is_none_or(|forum| forum.gap.is_some()))
-        || breakage::is_on(Breakage::SeedUnchecked)
+        || Bug::SeedUnchecked.is_on()
     {
         return;
     }

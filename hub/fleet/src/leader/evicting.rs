@@ -11,7 +11,7 @@ use futures::{StreamExt, future::ready, stream};
 use loop_hub_consensus::log::PROPOSE_WITHIN;
 use loop_proto::{
     backoff::Backoff,
-    breakage::{self, Breakage},
+    breakage::Bug,
     content::{ContentHash, HOLDERS_MAX},
     ids::PeerId,
     uploads::Variant,
@@ -242,7 +242,7 @@ async fn release(cx: &LeaderContext, peer: PeerId, moved: &BTreeSet<ContentHash>
     let mark = cx.content.release(peer, &hashes, None).await?;
     cx.log.fresh(Instant::now() + PROPOSE_WITHIN).await.ok()?;
     let kept = kept_in(&cx.log, peer).await;
-    hashes.retain(|hash| kept.binary_search(hash).is_err() || breakage::is_on(Breakage::SharedFileReleased));
+    hashes.retain(|hash| kept.binary_search(hash).is_err() || Bug::SharedFileReleased.is_on());
     cx.content.release(peer, &hashes, Some(mark)).await?;
     counter!("loop_files_evicted_total").increment(hashes.len() as u64);
     tracing::info!(%peer, files = hashes.len(), "files have moved off a peer that is short of space");

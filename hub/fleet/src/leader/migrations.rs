@@ -9,7 +9,7 @@ use std::{collections::BTreeMap, time::Duration};
 use futures::future::join_all;
 use loop_hub_consensus::log::ProposeError;
 use loop_proto::{
-    breakage::{self, Breakage},
+    breakage::Bug,
     ids::{ForumId, TaskId},
     v1::{self, InvitationStatus, command},
 };
@@ -27,7 +27,7 @@ use crate::mesh::presence::PeerLocation;
 /// A target this many records behind is close: what it has yet to apply is done in a few milliseconds. The machine
 /// allows twice that, because the log goes on while the cut-over is proposed.
 const CLOSE: u64 = CUT_OVER_LAG_MAX / 2;
-/// When a move is over by the clock, for [`Breakage::CutOverByWallClock`].
+/// When a move is over by the clock, for [`Bug::CutOverByWallClock`].
 const CUT_OVER_AFTER_MS: u64 = 100;
 /// Steps proposed at once.
 const STEPS_MAX: usize = 256;
@@ -82,7 +82,7 @@ impl Migrations {
     fn of_invitations(&mut self, state: &HubState, present: &Present, patience: Duration) -> Vec<Step> {
         self.seen.retain(|id, _| state.invitation(*id).is_some_and(|i| i.status.is_open()));
         let led_from = *self.led_from.get_or_insert(state.newest());
-        let forgotten = |id: TaskId| id.get() <= led_from && breakage::is_on(Breakage::EffectLostAtElection);
+        let forgotten = |id: TaskId| id.get() <= led_from && Bug::EffectLostAtElection.is_on();
         state
             .open_invitations()
             .filter(|invitation| !forgotten(invitation.id))
@@ -115,7 +115,7 @@ impl Migrations {
             return Some(cut_over(invitation, at.cursor()));
         }
         let on_its_way_ms = state.now().0.saturating_sub(invitation.invited_at.0);
-        if on_its_way_ms >= CUT_OVER_AFTER_MS && breakage::is_on(Breakage::CutOverByWallClock) {
+        if on_its_way_ms >= CUT_OVER_AFTER_MS && Bug::CutOverByWallClock.is_on() {
             return Some(cut_over(invitation, 0));
         }
         let peer = state.peer(invitation.target);

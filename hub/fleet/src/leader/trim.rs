@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use loop_proto::{
-    breakage::{self, Breakage},
+    breakage::Bug,
     ids::{ForumId, PeerId},
     v1::{self, command},
 };
@@ -62,7 +62,7 @@ impl Trimming {
         let kept = self.durable_watermark;
         let is_short_of_memory = cx.mesh.group.memory.is_short_anywhere();
         let (through, durable_watermark) = cx.log.read(|state| {
-            let eager = breakage::is_on(Breakage::TrimPastSeeding);
+            let eager = Bug::TrimPastSeeding.is_on();
             let (worth_max, keep) = if eager { (1, 0) } else { worth_and_keep(&state.counts()) };
             let worth = (state.bounds().records_max / TRIM_PART).clamp(1, worth_max);
             if state.newest() < state.durable_watermark().min(state.trimmed_through()) + worth {

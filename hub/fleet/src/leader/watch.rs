@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use loop_proto::breakage::{self, Breakage};
+use loop_proto::breakage::Bug;
 use loop_proto::{ids::PeerId, time::millis};
 use loop_raft_store::machine::{HubState, PeerState};
 use tokio::time::Instant;
@@ -70,7 +70,7 @@ impl Watch {
         for peer in away.filter_map(|peer| state.peer(peer)) {
             self.absent.entry(peer.id).or_insert_with(|| {
                 let told = peer.attendance.away_ms(state.elapsed_time()).unwrap_or(0);
-                let told = if breakage::is_on(Breakage::AttendanceForgotten) { 0 } else { told };
+                let told = if Bug::AttendanceForgotten.is_on() { 0 } else { told };
                 Absence { since: present.at, before: Duration::from_millis(told) }
             });
         }

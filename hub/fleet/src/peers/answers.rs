@@ -7,7 +7,7 @@ use loop_atomjump::{Claim, Known, Rule, Session, Viewer, fake_ip};
 use loop_hub_consensus::log::ProposeError;
 use loop_net::signed;
 use loop_proto::{
-    breakage::{self, Breakage},
+    breakage::Bug,
     ids::{ForumEpoch, ForumId, PeerId, TaskId},
     v1::{self, RejectionCode, command, fact::Kind, hub_to_peer, outcome},
 };
@@ -90,7 +90,7 @@ pub(super) async fn take(
     };
     let span = cx.traces.begin("answer", open.task().map(|task| task.request_id)).about(forum, task);
     let mut repeats = Vec::new();
-    if !breakage::is_on(Breakage::ConformUnchecked) {
+    if !Bug::ConformUnchecked.is_on() {
         let facts = check(forum, &open, &answer.facts, session.as_ref(), &receipt);
         repeats = facts.as_ref().map_or_else(|_| Vec::new(), |facts| held_to(cx, connection, &open, facts));
         let checked = check_with_rows(cx, connection.peer, &open, facts, &receipt).await;
@@ -107,7 +107,7 @@ pub(super) async fn take(
     }
     // Of what is said again and again, the first times are enough.
     let Some(on_its_way) = cx.allowance.answers(connection.peer, task) else { return Ok(()) };
-    if breakage::is_on(Breakage::AckBeforeCommit) {
+    if Bug::AckBeforeCommit.is_on() {
         cx.waiters.committed(task, &receipt);
     }
     // Hubs cannot know what plugins think of a message.

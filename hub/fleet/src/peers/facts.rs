@@ -168,7 +168,7 @@ impl<'a> Observer<'a> {
 
 /// Returns the facts that the log does not have yet.
 fn changes(state: &HubState, sightings: &BTreeMap<PeerId, Sighting>) -> Vec<v1::PeerNote> {
-    if state.level() < level::SAFE_DEFAULTS {
+    if state.level() < level::RELEASE_2_0 {
         return Vec::new();
     }
     let note = |(id, sighting): (&PeerId, &Sighting)| {

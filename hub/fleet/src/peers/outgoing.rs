@@ -11,7 +11,7 @@ use std::{
 use bytes::Bytes;
 use loop_net::{queue::Gone, rtt};
 use loop_proto::{
-    breakage::{self, Breakage},
+    breakage::Bug,
     ids::{PeerId, TaskId},
     time::millis,
     v1::{self, hub_to_peer::Kind},
@@ -115,7 +115,7 @@ async fn send_all(
     finish_greeting(cx, connection, forums).await?;
     // The first batch is sent even if it is empty: it tells the peer that it has caught up.
     let newest = cx.log.read(HubState::newest);
-    let (mut at, mut told) = (if breakage::is_on(Breakage::FeedSkipsToLive) { newest } else { cursor }, None);
+    let (mut at, mut told) = (if Bug::FeedSkipsToLive.is_on() { newest } else { cursor }, None);
     let mut heartbeat = interval(cx.config.peer_heartbeat);
     heartbeat.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {

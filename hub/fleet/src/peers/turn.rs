@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use loop_proto::{
-    breakage::{self, Breakage},
+    breakage::Bug,
     ids::{ForumEpoch, ForumId, PeerId},
     v1,
 };
@@ -22,7 +22,7 @@ pub(super) async fn out_of_turn(
     forum: ForumId,
     epoch: ForumEpoch,
 ) -> Option<v1::Rejection> {
-    if breakage::is_on(Breakage::EpochUnchecked) {
+    if Bug::EpochUnchecked.is_on() {
         return None;
     }
     let refusal = |forum: &Forum| forum.out_of_turn(peer, epoch);

@@ -12,7 +12,7 @@ use loop_atomjump::Rule;
 use loop_hub_consensus::duties::{self, Duty, Failure, RunsOn, Work};
 use loop_hub_fleet::{breaches::Seen, content::file_at};
 use loop_proto::{
-    breakage::{self, Breakage},
+    breakage::Bug,
     ids::{ForumId, PeerId},
     problems::Action,
     v1,
@@ -228,7 +228,7 @@ fn next_hour(done: Option<u64>, now: u64) -> Option<u64> {
 }
 
 async fn check_forum(cx: &AdminContext, forum: ForumId) -> Result<v1::ForumCheck, Failure> {
-    match paced(checks::forum(cx, forum, !breakage::is_on(Breakage::DamageLeft))).await {
+    match paced(checks::forum(cx, forum, !Bug::DamageLeft.is_on())).await {
         Ok(check) => Ok(check),
         Err(closed) if closed.code() == Code::NotFound => {
             cx.health.damage.lock().note_forum(forum, &v1::ForumCheck::default());

@@ -11,7 +11,7 @@ use loop_hub_gateway::{
 use loop_proto::{ids::ForumKey, v1};
 use tonic::{Request, Status, metadata::MetadataMap};
 
-use super::{changes, context::AdminContext, evidence, guard::Refused, invitations, lists, members, plan};
+use super::{changes, context::AdminContext, evidence, guard::Refused, invitations, lists, plan};
 
 struct OperatorsDesk {
     cx: AdminContext,
@@ -32,12 +32,8 @@ impl Desk for OperatorsDesk {
         })
     }
 
-    fn setup(&self) -> Option<&dyn Setup> {
-        Some(&self.cx)
-    }
-
-    fn status(&self) -> BoxFuture<'_, v1::StatusReply> {
-        Box::pin(members::status(&self.cx))
+    fn setup(&self) -> &dyn Setup {
+        &self.cx
     }
 
     fn peers(&self) -> BoxFuture<'_, Vec<v1::PeerInfo>> {

@@ -14,8 +14,6 @@ use super::{
     open_choice, sites,
 };
 
-/// A new server waits for its choice before it says that it is ready, so that is tried often.
-const TRY_EVERY: Duration = Duration::from_millis(20);
 /// Only a restore can undo the choice.
 const CHECK_EVERY: Duration = Duration::from_secs(1);
 
@@ -53,10 +51,6 @@ pub async fn choose_at_start(cx: AdminContext, is_open: bool) {
     let mut failures = Seldom::default();
     loop {
         let hosting = cx.log.read(HubState::chosen_hosting);
-        if hosting == Hosting::Unchosen && cx.log.awaits_first_level() {
-            sleep(TRY_EVERY).await;
-            continue;
-        }
         // This hub may not have applied an earlier choice yet.
         if hosting == Hosting::Unchosen
             && fresh(&cx).await.is_ok()

@@ -65,7 +65,7 @@ pub(super) fn entries(
 ) -> Result<v1::SiteEntries, Status> {
     // The hubctl of release 1.0.0 does not know these entries.
     let has_inheritances = |state: &HubState| state.sites().usage(Scope::GROUP, Kind::Inheritance).0 > 0;
-    if request.level < level::SAFE_DEFAULTS && cx.log.read(has_inheritances) {
+    if request.level < level::RELEASE_2_0 && cx.log.read(has_inheritances) {
         return Err(Status::failed_precondition(
             "guests here have logged in, and a backup by this hubctl would take their messages from them: use the hubctl of the hubs' version",
         ));

@@ -11,12 +11,7 @@ use std::{
 use futures::TryStreamExt;
 use loop_archive::Generation;
 use loop_peer::backend::embedded::read_directory;
-use loop_proto::{
-    breakage::{self, Breakage},
-    digest::Digester,
-    ids::ForumId,
-    v1,
-};
+use loop_proto::{breakage::Bug, digest::Digester, ids::ForumId, v1};
 use loop_raft_store::machine::{HubState, snapshot};
 use tonic::Status;
 
@@ -135,8 +130,7 @@ impl Capture {
             Source::Rows { forum_id, newest_record } => {
                 let is_same = |rows: &&v1::ArchivedRows| {
                     !rows.is_damaged
-                        && (rows.newest_record == *newest_record
-                            || breakage::is_on(Breakage::ArchiveReusesStale))
+                        && (rows.newest_record == *newest_record || Bug::ArchiveReusesStale.is_on())
                 };
                 let rows = previous
                     .rows

@@ -13,7 +13,7 @@ use std::{
 
 use loop_archive::{Cipher, Error, Generation, Store};
 use loop_proto::{
-    breakage::{self, Breakage},
+    breakage::Bug,
     v1::{self, ArchiveCondition, archive_call::Kind},
 };
 use loop_raft_store::{
@@ -483,7 +483,7 @@ impl Writer {
         let earlier = self.head.take().map_or_else(|| take(&mut self.outdated), |head| head.earlier);
         self.head = Some(v1::ArchiveHead { epoch, base: Some(base), earlier, ..Default::default() });
         for segment in self.next_segments.take().unwrap_or_default() {
-            if !breakage::is_on(Breakage::ArchiveSkipsEntries) {
+            if !Bug::ArchiveSkipsEntries.is_on() {
                 self.list_segment(segment).await?;
             }
         }
@@ -532,7 +532,7 @@ impl Writer {
         let (shared, link, index) = (self.shared.clone(), self.link.clone(), self.position.index);
         let is_continued = self.head.is_some();
         // A leader of release 1.0.0 would delete the pieces of an earlier generation.
-        let may_keep = self.shared.cx.log.read(HubState::level) >= level::SAFE_DEFAULTS;
+        let may_keep = self.shared.cx.log.read(HubState::level) >= level::RELEASE_2_0;
         let keeps_previous = !is_continued && self.has_waited && may_keep;
         Ok(AbortOnDropHandle::new(tokio::spawn(async move {
             let mut capture = shared.capture(&link);
@@ -543,7 +543,7 @@ impl Writer {
             if is_continued && !is_intact {
                 return Err(Fault::Damaged);
             }
-            if breakage::is_on(Breakage::ArchiveDeletedEarly) {
+            if Bug::ArchiveDeletedEarly.is_on() {
                 link.retain(&Default::default(), &Default::default()).await?;
                 capture.upload.known.clear();
             }

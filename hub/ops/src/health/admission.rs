@@ -36,8 +36,6 @@ enum Obstacle {
     NoPeer,
     NoPeerTakesData,
     NoTrustedPeer,
-    /// The cluster's feature level is too low.
-    AwaitsHubs,
 }
 
 impl Health {
@@ -49,36 +47,29 @@ impl Health {
     /// Tries each kind of write in the hub's own state.
     pub(super) fn try_writes(&self) -> Refusals {
         let sites = self.sample_sites();
-        let is_starting = self.log.awaits_first_level();
-        self.log.read(|state| self.try_writes_in(state, &sites, is_starting))
+        self.log.read(|state| self.try_writes_in(state, &sites))
     }
 
     /// Returns the requests that work now, and would fail in another state.
     pub(crate) fn newly_refused(&self, changed: &HubState) -> Vec<v1::RefusedRequest> {
         let before = self.try_writes().refused;
-        let mut after = self.try_writes_in(changed, &self.sample_sites(), false).refused;
+        let mut after = self.try_writes_in(changed, &self.sample_sites()).refused;
         after.retain(|new| {
             !before.iter().any(|old| old.request == new.request && (new.is_partial || !old.is_partial))
         });
         after
     }
 
-    fn try_writes_in(&self, state: &HubState, sites: &[Scope], is_starting: bool) -> Refusals {
+    fn try_writes_in(&self, state: &HubState, sites: &[Scope]) -> Refusals {
         let mut found = Refusals::default();
         let Some(choosers) = self.choosers.get() else { return found };
         let post = ask_log(state.try_post());
         let new_forum = |site: Option<Scope>| post.and_then(|()| self.try_new_forum(choosers, state, site));
         let post_in = |site: &Scope| post.and_then(|()| ask_log(state.try_held_post(*site)));
         let is_desk = |site: &&Scope| state.sites().is_desk(**site);
-        // The first message of a conversation is private, so it needs the cluster's key.
-        let conversation = |desk: &Scope| {
-            if is_starting {
-                Err(Obstacle::AwaitsHubs)
-            } else {
-                new_forum(Some(*desk)).and_then(|()| ask_log(state.try_conversation(*desk)))
-            }
-        };
-        let image = if is_starting { Err(Obstacle::AwaitsHubs) } else { self.try_image(choosers, state) };
+        let conversation =
+            |desk: &Scope| new_forum(Some(*desk)).and_then(|()| ask_log(state.try_conversation(*desk)));
+        let image = self.try_image(choosers, state);
         let other_sites = sites.iter().filter(|site| !is_desk(site)).copied().map(Some);
 
         for (request, outcomes) in [
@@ -157,7 +148,6 @@ impl Health {
                 with_resume(Kind::NoPeerTakesData.problem(NO_PEER_TAKES_DATA), false)
             }
             Obstacle::NoTrustedPeer => with_resume(Kind::NoTrustedPeer.problem(NO_TRUSTED_PEER), true),
-            Obstacle::AwaitsHubs => Kind::AwaitsHubs.problem(AWAITS_HUBS),
             Obstacle::Limit(Limit::Log) => Kind::LogFull.problem(NO_ROOM),
             Obstacle::Limit(Limit::Ids) => Kind::IdsUsedUp.problem(NO_IDS),
             Obstacle::Limit(Limit::Quota(name)) => crate::usage::full_quota(name),
@@ -190,8 +180,6 @@ const NO_PEER_TAKES_DATA: &str = "no peer takes new forums or images: those that
 const NO_TRUSTED_PEER: &str = "new images and confined forums, such as a desk's conversations, begin on a trusted peer, and none takes \
                                them: the anchors and the peers of `hubctl confine allow` are paused, being emptied, away or full \
                                (`hubctl peers`)";
-const AWAITS_HUBS: &str = "images and private messages are taken once all hubs have started and run a current version: start or \
-                           upgrade those that `hubctl status` names";
 const NO_IDS: &str = "no ids are left for new messages, users or forums, and AtomJump has no larger ones (`hubctl ids`): set up a new \
                       server";
 

@@ -4,10 +4,7 @@ use std::collections::BTreeSet;
 
 use loop_hub_consensus::group::is_off;
 use loop_hub_fleet::placement::{balance::PeerLoad, takes_forums};
-use loop_proto::{
-    breakage::{self, Breakage},
-    ids::PeerId,
-};
+use loop_proto::{breakage::Bug, ids::PeerId};
 use loop_raft_store::machine::{
     HubState, Peer, PeerState, bounds::LOG_BUDGETS_FOR_WORK, receipts::POSTS_PERCENT,
 };
@@ -78,7 +75,7 @@ impl Health {
             grace: self.fleet.peer_grace,
             clocks_off,
         };
-        match breakage::is_on(Breakage::HealthByPing) {
+        match Bug::HealthByPing.is_on() {
             true => Facts { replication: None, stalled: Ailing::default(), ..facts },
             false => facts,
         }

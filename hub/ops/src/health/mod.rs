@@ -15,6 +15,7 @@ mod encryption;
 mod facts;
 mod files;
 mod findings;
+mod gate;
 mod gauges;
 mod grpc;
 mod log_room;

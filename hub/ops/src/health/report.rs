@@ -56,6 +56,7 @@ impl Health {
         let mut report = Report { health: problems::figures(&facts), ..Report::default() };
         report.add(self.anchor_problem());
         self.add_restore(&mut report);
+        self.add_gate(&mut report, &facts);
         report.add(problems::problems(&facts));
         report.refuse(refused_at_the_door(&facts, report.health.awaits_restore));
         // Whoever is cut off cannot know which peers and copies the others see.

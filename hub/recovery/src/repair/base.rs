@@ -258,7 +258,7 @@ impl<'a> Sources<'a> {
             let folders: Vec<&Path> = databases.filter_map(|database| database.path.parent()).collect();
             let images = files::leave_images_to_others(state, anchor, &folders)? + unknown_images;
             if forums + images > 0 {
-                *lost_end = Some(recovery).filter(|_| is_own && state.level() >= level::ARCHIVE);
+                *lost_end = Some(recovery).filter(|_| is_own && state.level() >= level::RELEASE_0_3);
                 report.lost(lost_elsewhere(forums, images, lost_end.is_some()));
             }
         }

@@ -225,7 +225,7 @@ impl Forward<'_> {
     }
 
     fn skip_forum_ids(&mut self, next: u32) -> Result<()> {
-        if self.state.level() < level::RESTORES || self.state.ids().forum >= next.into() {
+        if self.state.level() < level::RELEASE_0_2 || self.state.ids().forum >= next.into() {
             return Ok(());
         }
         let step = Some(v1::backup_step::Step::NextForumId(next));

@@ -51,7 +51,7 @@ impl Keys {
     /// Gives the old key to a state that is new, or from before the server had one.
     pub fn hand_to(&self, state: &mut HubState) -> Result<()> {
         if !self.all.is_empty() {
-            apply(state, Body::RaiseLevel(v1::RaiseLevel { level: level::ENCRYPTION }))?;
+            apply(state, Body::RaiseLevel(v1::RaiseLevel { level: level::RELEASE_0_4 }))?;
         }
         let Some(key) = &self.own else { return Ok(()) };
         apply(state, Command::AdoptMessageKey(key.as_bytes().to_vec().into()).into_body())
@@ -66,7 +66,7 @@ impl Keys {
         if keys.is_empty() {
             return Ok(());
         }
-        apply(state, Body::RaiseLevel(v1::RaiseLevel { level: level::ROTATION }))?;
+        apply(state, Body::RaiseLevel(v1::RaiseLevel { level: level::RELEASE_1_0 }))?;
         apply(state, Command::AddFormerKeys(v1::AddFormerKeys { keys }).into_body())
     }
 

@@ -50,9 +50,13 @@ use crate::{
 
 /// What the operator has asked for. `loop-hub recover --help` explains the options.
 pub struct Request {
+    /// This is the folder of a backup.
     pub backup: Option<PathBuf>,
+    /// These are data folders of peers.
     pub peers: Vec<PathBuf>,
+    /// The repair may go on although something is lost.
     pub accept_loss: bool,
+    /// These are the values of `--open`.
     pub open: Vec<String>,
 }
 

@@ -139,7 +139,7 @@ fn close_unknown(
     let mut closed = Vec::new();
     for (forum, key) in unknown {
         let members_only = has_members || !outside.contains(&key);
-        if state.level() >= level::CONFINEMENT && (members_only || sites.has_confined()) {
+        if state.level() >= level::RELEASE_0_2 && (members_only || sites.has_confined()) {
             let record = v1::ConfinementRecord { confined: true, members_only, by_operator: false };
             let record = state.confinement_of(key, None).or(record);
             store_entry(state, &Entry::of(Scope::of_forum(key), Value::Confinement(record)))?;

@@ -40,11 +40,17 @@ pub use rescue::RescuePort;
 
 /// What the operator has asked for. `loop-hub recover --help` explains the options.
 pub struct Request {
+    /// This key opens the archive.
     pub key: RecoveryKey,
+    /// This is `--yes`.
     pub yes: bool,
+    /// This says how long to wait for peers.
     pub wait_s: Option<u64>,
+    /// This chooses one of several histories.
     pub history: Option<String>,
+    /// These are data folders of peers.
     pub peers: Vec<PathBuf>,
+    /// The replay may go on although something is lost.
     pub accept_loss: bool,
 }
 

@@ -234,7 +234,7 @@ impl<'a> Search<'a> {
         let Some((generation, _)) = &mut self.best else { return Ok(()) };
         let (state, mut lacking) = generation.lacking(self.cipher, self.downloads)?;
         // Below this level, those peers got the same copy as volunteers.
-        let gets_all = |peer: &PeerId| state.level() >= level::MISSING_FILES && state.is_archive_only(*peer);
+        let gets_all = |peer: &PeerId| state.level() >= level::RELEASE_0_4 && state.is_archive_only(*peer);
         self.archive_only =
             state.peers().filter(|peer| peer.stays()).map(|peer| peer.id).filter(gets_all).collect();
         let peer_of = |offer: &Offer| Some(state.peer_by_secret_hash(&offer.secret_hash?)?.id);

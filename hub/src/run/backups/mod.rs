@@ -50,7 +50,9 @@ pub(super) fn start(parts: &Parts, bound: SocketAddr) -> Arc<dyn Backups> {
     if shared.keep > 0 && matches!(parts.env.sink(), Sink::Thread) {
         let raft = parts.raft.clone();
         let shared = shared.clone();
+        let gate = parts.gate.clone();
         tokio::spawn(parts.shutdown.clone().run_until_cancelled_owned(async move {
+            gate.opened().await;
             let make = || Box::new(DailyWork::new(shared.clone())) as Box<dyn Work>;
             let give_way = || Box::new(RoomWork(shared.clone())) as Box<dyn Work>;
             tokio::join!(

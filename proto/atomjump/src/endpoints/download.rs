@@ -111,7 +111,7 @@ impl<'a> Download<'a> {
         let request = &call.request;
         Self {
             request,
-            viewer: search::reader(request, session, view),
+            viewer: search::viewer(&request.ip, session, view),
             delay_s,
             after: message_id(request.params.get("from_id")).map_or(0, |id| id.get()),
             messages: Vec::new(),
@@ -263,7 +263,7 @@ pub fn average<V: ReadView>(
     let duration_s = request.params.text("duration").and_then(|text| text.trim().parse::<u64>().ok());
     let duration_s = duration_s.filter(|duration_s| *duration_s > 0).unwrap_or(DURATION_S);
     let mut average = 0.0;
-    if let Some(viewer) = search::reader(request, session, view) {
+    if let Some(viewer) = search::viewer(&request.ip, session, view) {
         // Mostly a few messages are as new as that, and all of a large forum would have to be fetched.
         for limit in [100, 500, MESSAGES_MAX] {
             let (mut shown, mut is_past, mut sum, mut felt) = (0, false, 0.0, 0.0);

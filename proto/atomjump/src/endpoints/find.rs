@@ -158,7 +158,6 @@ impl Wanted {
 }
 
 /// One page of what was found.
-#[non_exhaustive]
 pub struct FoundPage<'a> {
     /// The newest first.
     pub rows: &'a [v1::MessageStored],
@@ -186,8 +185,8 @@ pub struct Search<'a> {
 
 impl<'a> Search<'a> {
     /// Begins one, for whoever `session` and `view` say it is.
-    pub fn begin<V: ReadView>(call: &'a Call, wanted: &'a Wanted, session: Session<'_>, view: &V) -> Self {
-        let viewer = search::reader(&call.request, session, view);
+    pub fn begin<V: ReadView>(ip: &'a str, wanted: &'a Wanted, session: Session<'_>, view: &V) -> Self {
+        let viewer = search::viewer(ip, session, view);
         let (found, shown) = Default::default();
         Self { viewer, wanted, found, shown, private_at: None, sure: None, has_private_match: false }
     }
@@ -375,7 +374,8 @@ mod tests {
             Err(refusal) => return (refusal, false),
         };
         let reader = v1::SessionRecord { user_id: READER, ..Default::default() };
-        let mut search = Search::begin(&call, &wanted, Session::of(Some(&reader)), &Whole(&window));
+        let mut search =
+            Search::begin(&call.request.ip, &wanted, Session::of(Some(&reader)), &Whole(&window));
         let (first, rest) = messages.split_at(sure.unwrap_or(messages.len()));
         first.iter().for_each(|message| search.take(message));
         if sure.is_some() {

@@ -15,7 +15,6 @@ use super::{
     search,
 };
 use crate::{
-    call::Call,
     session::Session,
     view::{ReadView, Row, Viewer},
 };
@@ -172,16 +171,17 @@ impl Look {
 /// What has happened in the forum since `before`, as far as there is room for it in one event, and what has been told with that. The first
 /// time there is an event whatever has happened; else there is none if nothing has. Whoever may not read the forum finds it empty.
 pub fn follow<V: ReadView>(
-    call: &Call,
+    ip: &str,
+    now_s: u64,
     session: Session<'_>,
     view: &V,
     before: &Followed,
 ) -> Result<(Followed, Option<v1::WatchEvent>), V::Error> {
-    let ahead = before.newest_if_ahead(call.request.now_s);
+    let ahead = before.newest_if_ahead(now_s);
     let rewound = ahead.map(|_| Followed { bookmark: Some(v1::Bookmark::default()), ..before.clone() });
     let before = rewound.as_ref().unwrap_or(before);
 
-    let mut look = match search::reader(&call.request, session, view) {
+    let mut look = match search::viewer(ip, session, view) {
         Some(viewer) => Look::of(view, &viewer, before)?,
         None => Look { is_whole: true, ..Look::default() },
     };
@@ -197,7 +197,7 @@ pub fn follow<V: ReadView>(
     let changed = std::mem::take(&mut look.changed);
     let is_due =
         before.listed.is_none() || gap || !changed.is_empty() || !hidden.is_empty() || !messages.is_empty();
-    let bookmark = Some(look.bookmark(before.second(), call.request.now_s));
+    let bookmark = Some(look.bookmark(before.second(), now_s));
     let listed = Some(look.seen.iter().take(LOOKED_AT[0]).map(|seen| (seen.key, seen.content)).collect());
     let is_behind = look.seen.iter().any(|seen| seen.news.is_some());
     let event = is_due.then(|| v1::WatchEvent { messages, hidden, bookmark: bookmark.clone(), gap, changed });
@@ -206,14 +206,11 @@ pub fn follow<V: ReadView>(
 
 #[cfg(test)]
 mod tests {
-    use loop_proto::{
-        ids::{ForumId, HubTime},
-        v1::{MessageStatus, fact::Kind},
-    };
+    use loop_proto::v1::{MessageStatus, fact::Kind};
 
     use super::*;
     use crate::{
-        Given, Whole,
+        Whole,
         window::{ForumWindow, Rows},
     };
 
@@ -246,11 +243,10 @@ mod tests {
         }
 
         fn look(&self, before: &Followed) -> (Followed, Vec<v1::WatchEvent>) {
-            let request = v1::ClientRequest { session_id: "abc".into(), ..Default::default() };
-            let call = Call::read(&request, ForumId::new(7), Given::default(), HubTime(5_000_000)).unwrap();
             let (mut followed, mut events) = (before.clone(), Vec::new());
             loop {
-                let Ok((next, event)) = follow(&call, Session::default(), &Whole(&self.0), &followed);
+                let Ok((next, event)) =
+                    follow("192.97.98.99", 5000, Session::default(), &Whole(&self.0), &followed);
                 events.extend(event);
                 followed = next;
                 if !followed.is_behind() {

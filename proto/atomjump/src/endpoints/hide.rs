@@ -5,7 +5,7 @@
 //! password may subscribe to it.
 
 use loop_proto::{
-    breakage::{self, Breakage},
+    breakage::Bug,
     ids::MessageId,
     v1::{self, fact::Kind},
 };
@@ -44,7 +44,7 @@ pub fn facts<V: WriteView>(
     // What somebody else is still typing is only out of sight: they go on with it, and lose nothing.
     let kind = if !only_typed(request) && (is_own || !is_typed) {
         Kind::MessageRemoved(v1::MessageRemoved { id: id.get(), forum_id })
-    } else if row.message.active && (is_typed || breakage::is_on(Breakage::FinishedHidden)) {
+    } else if row.message.active && (is_typed || Bug::FinishedHidden.is_on()) {
         Kind::MessageHidden(v1::MessageHidden { id: id.get(), forum_id, finished: false })
     } else {
         return Ok(Vec::new());

@@ -11,7 +11,7 @@ use super::{Answer, search};
 use crate::{
     call::Call,
     message::{self, Audience, Message},
-    request::{Request, message_id},
+    request::message_id,
     session::Session,
     view::{ReadView, Viewer},
 };
@@ -47,11 +47,6 @@ pub fn author_and_text(row: &v1::MessageStored) -> (&str, &str) {
     message::split(row)
 }
 
-/// Who reads, if they may read the forum.
-pub fn viewer<'a>(call: &'a Call, session: Session<'_>, view: &impl ReadView) -> Option<Viewer<'a>> {
-    search::reader(&call.request, session, view)
-}
-
 /// Whether a browser asks for what is older than its list: than which message, and for how many. Not AtomJump's, whose list ends.
 pub fn older(call: &Call) -> Option<(MessageId, usize)> {
     let params = &call.request.params;
@@ -61,7 +56,6 @@ pub fn older(call: &Call) -> Option<(MessageId, usize)> {
 
 /// A page of a forum's messages, being filled.
 pub struct Page<'a> {
-    request: &'a Request,
     /// `None`: whoever asks is shown nothing of this forum.
     viewer: Option<Viewer<'a>>,
     limit: usize,
@@ -73,10 +67,9 @@ pub struct Page<'a> {
 
 impl<'a> Page<'a> {
     /// Begins one of at most `limit` messages, for whoever `session` and `view` say it is.
-    pub fn begin<V: ReadView>(call: &'a Call, session: Session<'_>, view: &V, limit: usize) -> Self {
-        let request = &call.request;
-        let viewer = search::reader(request, session, view);
-        Self { request, viewer, limit, messages: Vec::new(), after: None, has_reached_it: false }
+    pub fn begin<V: ReadView>(ip: &'a str, session: Session<'_>, view: &V, limit: usize) -> Self {
+        let viewer = search::viewer(ip, session, view);
+        Self { viewer, limit, messages: Vec::new(), after: None, has_reached_it: false }
     }
 
     /// The same page with the oldest messages behind a second and an id, if one is given.
@@ -114,8 +107,8 @@ impl<'a> Page<'a> {
     }
 
     /// The same as AtomJump's list has it.
-    pub fn list(self) -> Answer {
-        search::part(self.request, self.viewer, self.messages)
+    pub fn list(self, call: &Call) -> Answer {
+        search::part(&call.request, self.viewer, self.messages)
     }
 }
 
@@ -161,7 +154,7 @@ mod tests {
         let window = ForumWindow::new(Rows { forum: Some(forum), ..Rows::default() }, 10);
         let request = v1::ClientRequest { session_id: "abc".into(), ..Default::default() };
         let call = Call::read(&request, ForumId::new(7), Given::default(), HubTime(0)).unwrap();
-        let mut page = Page::begin(&call, Session::default(), &Whole(&window), 2);
+        let mut page = Page::begin(&call.request.ip, Session::default(), &Whole(&window), 2);
         let typed = v1::MessageStored { status: MessageStatus::Typing.into(), ..message(9, "", "") };
         let hidden = v1::MessageStored { active: false, ..message(8, "", "") };
         let whisper = v1::MessageStored { whisper_to_address: "192.9.9.9".into(), ..message(7, "", "") };
@@ -172,14 +165,17 @@ mod tests {
         (1..=5).rev().for_each(|id| page.take(&message(id, "", "")));
         assert!(page.is_full());
         assert_eq!(page.values().iter().map(|message| message.id).collect::<Vec<_>>(), [6, 5]);
-        let list = String::from_utf8(page.list().naming("abc").body).unwrap();
+        let list = String::from_utf8(page.list(&call).naming("abc").body).unwrap();
         assert!(
             list.starts_with(r#"{"res":[{"id":"6","text":""#) && list.ends_with(r#"],"ses":"abc"}"#),
             "{list}"
         );
         assert_eq!(list.matches("\"whisper\":false").count(), 2);
         let unopened = ForumWindow::default();
-        assert!(Page::begin(&call, Session::default(), &Whole(&unopened), 2).is_full(), "there is nothing");
+        assert!(
+            Page::begin(&call.request.ip, Session::default(), &Whole(&unopened), 2).is_full(),
+            "there is nothing"
+        );
     }
 
     #[test]

@@ -130,16 +130,14 @@ pub(super) fn write_session(out: &mut Vec<u8>) -> Option<usize> {
 }
 
 /// Who reads, if they may read the forum. The whispers to its group are its subscribers'.
-pub(crate) fn reader<'a, V: ReadView>(
-    request: &'a Request,
-    session: Session<'_>,
-    view: &V,
-) -> Option<Viewer<'a>> {
+///
+/// `ip` is the session's [fake address](crate::fake_ip).
+pub fn viewer<'a, V: ReadView>(ip: &'a str, session: Session<'_>, view: &V) -> Option<Viewer<'a>> {
     let forum = view.forum().filter(|forum| session.may_read(forum))?;
     let user = session.user();
     let is_subscriber = user.is_some_and(|user| view.is_subscriber(user));
     let group = forum.group_user_id.filter(|_| is_subscriber);
-    Some(Viewer { user, ip: &request.ip, group, guests: session.guests() })
+    Some(Viewer { user, ip, group, guests: session.guests() })
 }
 
 /// Writes `"res":[]`, and gives the list that belongs between the brackets with its place; none where the session may not read the forum.
@@ -151,7 +149,7 @@ fn write_list<V: ReadView>(
     form: ListForm,
 ) -> Result<Option<(usize, Bytes)>, V::Error> {
     out.extend_from_slice(b"\"res\":[]");
-    let Some(viewer) = reader(request, session, view).filter(|_| form.limit > 0) else { return Ok(None) };
+    let Some(viewer) = viewer(&request.ip, session, view).filter(|_| form.limit > 0) else { return Ok(None) };
     let list = match view.kept_list(form, request.now_s) {
         Some(list) => list,
         None => elements(&viewer, request.now_s, view, form)?,

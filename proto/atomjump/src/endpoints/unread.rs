@@ -4,7 +4,6 @@ use loop_proto::v1;
 
 use super::{said, search};
 use crate::{
-    call::Call,
     escape,
     message::{Message, mentions::People},
     session::Session,
@@ -45,12 +44,12 @@ pub struct UnreadCounter<'a> {
 impl<'a> UnreadCounter<'a> {
     /// Counts behind the second and the id in `marker`. `None` if the session may not read the forum.
     pub fn begin(
-        call: &'a Call,
+        ip: &'a str,
         session: Session<'_>,
         view: &impl ReadView,
         marker: (u64, u32),
     ) -> Option<Self> {
-        let viewer = search::reader(&call.request, session, view)?;
+        let viewer = search::viewer(ip, session, view)?;
         // The chat page calls people without a name by their user's id.
         let given = Some(session.name()).filter(|name| !name.is_empty() && !name.starts_with("Anon "));
         let names =

@@ -32,7 +32,7 @@ pub fn render_change<V: ReadView>(
 ) -> Result<Changed, V::Error> {
     let request = &call.request;
     let limit = search::limit(request.records()).min(LIST_MAX);
-    let Some(viewer) = search::reader(request, session, view).filter(|_| limit > 0) else {
+    let Some(viewer) = search::viewer(&request.ip, session, view).filter(|_| limit > 0) else {
         return Ok(told(Vec::new(), &[], before));
     };
     let form = ListForm { limit, dialect: search::dialect(request), language: request.language() };

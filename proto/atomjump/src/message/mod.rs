@@ -1,6 +1,6 @@
 //! A message and a post as types. AtomJump's rows and forms are their encodings, and only this module converts between them.
 //!
-//! The encodings cannot change: old peers would drop new columns, and digests and fingerprints cover today's bytes.
+//! The encodings cannot change: peers store AtomJump's columns, and digests and fingerprints cover today's bytes.
 
 pub(crate) mod mentions;
 pub(crate) mod names;
@@ -20,7 +20,6 @@ const SEPARATOR: &str = ": ";
 
 /// Who has written a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Author<'a> {
     /// Their user; `None` for robots, and in some imported rows.
     pub id: Option<u32>,
@@ -69,7 +68,6 @@ pub fn name_with_mark(person: &v1::MessageAuthor) -> String {
 
 /// Who may see a message beside its author.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Audience {
     /// All who may read the forum.
     Everybody,
@@ -83,7 +81,6 @@ pub enum Audience {
 
 /// How far a message is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum State {
     /// It is only a notice that its author types.
     Typing,
@@ -95,7 +92,6 @@ pub enum State {
 
 /// A row, read.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Message<'a> {
     /// Its id.
     pub id: u32,

@@ -1,17 +1,11 @@
 //! What somebody sends to write a message, and the form of AtomJump's in which the log stores that.
 
-mod compat;
-
 use loop_proto::{
     ids::MessageId,
     php_params::{self, Params},
     v1,
 };
 
-pub use self::compat::{
-    remove_name, remove_recipient, remove_typing_id, set_forum, set_recipient, set_reply_name,
-    set_team_as_recipient,
-};
 use crate::{
     endpoints::shout::{CHECKSUM, given_name, name_by_rules},
     limits::{FieldError, check_message, check_name},
@@ -26,7 +20,6 @@ const TEAM: &str = "0.0.0.1";
 
 /// Whom a post is for.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Recipient {
     /// All who may read the forum.
     #[default]
@@ -60,7 +53,6 @@ pub enum Addressing {
 
 /// A message that is to be written, or a notice that one is being typed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Post {
     /// Empty: that of the session.
     pub name: String,
@@ -84,7 +76,6 @@ pub struct Post {
 
 /// Why a post would not come back as it was typed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum PostError {
     /// The text is empty or invisible.
     #[error("text must have something visible in it")]
@@ -190,12 +181,7 @@ impl Post {
         !self.is_typing && !text::is_visible(&self.text)
     }
 
-    /// The name that its message shows, where the session has `kept` one. Empty: one that is made up.
-    pub fn shown_name(&self, kept: &str) -> String {
-        if self.name.is_empty() { self.cleaned_name(kept) } else { self.name.clone() }
-    }
-
-    /// The same for a post whose name has not been cleaned or checked.
+    /// Returns the name that its message shows, where the session has `kept` one. It is empty if one is made up.
     pub fn cleaned_name(&self, kept: &str) -> String {
         name_by_rules(&self.name, kept, text::Rules::Complete).unwrap_or_default()
     }

@@ -25,7 +25,7 @@ pub enum Addresses {
     International,
 }
 
-/// All that a request's number says. Released programs match on [`Rules`], so that cannot get another variant.
+/// All that a request's number says: its rules, and which addresses become links.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Edition {
     pub rules: Rules,

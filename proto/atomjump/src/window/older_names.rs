@@ -7,7 +7,6 @@ use crate::name_holders::{Coverage, OlderNames, parts};
 
 /// A question for the older holders of one name.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct NameQuery {
     /// The name.
     pub name: String,

@@ -40,40 +40,15 @@ impl SyntaxError {
     fn of(text: &str, error: &toml::de::Error) -> Self {
         Self::at(text, error.span().map_or(0, |span| span.start), error.message().to_owned())
     }
-
-    /// Adds `keys` to the list of valid keys with which the error for an unknown one ends.
-    fn with_valid_keys(mut self, keys: &[&str]) -> Self {
-        if self.why.starts_with("unknown field") {
-            for key in keys {
-                self.why.push_str(", `");
-                self.why.push_str(key);
-                self.why.push('`');
-            }
-        }
-        self
-    }
 }
 
 /// Reads TOML whose keys are the flags of `A`. An empty value is not set, unless its key is in `kept_empty`.
 pub fn from_toml<T: DeserializeOwned, A: Args>(text: &str, kept_empty: &[&str]) -> Result<T, SyntaxError> {
-    from_toml_except::<T, A>(text, kept_empty, &[])
-}
-
-/// Reads TOML like [`from_toml`], as if it lacked the keys in `skipped`.
-pub fn from_toml_except<T: DeserializeOwned, A: Args>(
-    text: &str,
-    kept_empty: &[&str],
-    skipped: &[&str],
-) -> Result<T, SyntaxError> {
     let text = if DeTable::parse(text).is_ok() { text.to_owned() } else { repair_toml(text) };
     let table = DeTable::parse(&text).map_err(|error| SyntaxError::of(&text, &error))?;
     let flags = A::augment_args(Command::new("settings"));
     let mut edits: Vec<(Range<usize>, String)> = Vec::new();
     for (key, value) in table.get_ref() {
-        if skipped.contains(&key.get_ref().as_ref()) {
-            edits.push((key.span().start..value.span().end, String::new()));
-            continue;
-        }
         let name = key.get_ref().replace('_', "-");
         let Some(arg) = flags.get_arguments().find(|arg| arg.get_long() == Some(&name)) else { continue };
         let Some(written) = as_text(value.get_ref(), &text[value.span()], Kind::of(arg)) else { continue };
@@ -95,7 +70,7 @@ pub fn from_toml_except<T: DeserializeOwned, A: Args>(
         let line_ends = "\n".repeat(text[span.clone()].matches('\n').count());
         edited.replace_range(span, &(new + &line_ends));
     }
-    toml::from_str(&edited).map_err(|error| SyntaxError::of(&edited, &error).with_valid_keys(skipped))
+    toml::from_str(&edited).map_err(|error| SyntaxError::of(&edited, &error))
 }
 
 /// The value as a flag would have it; `None`: it stays as it is.

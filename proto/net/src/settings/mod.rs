@@ -14,7 +14,6 @@ mod value;
 mod variables;
 
 pub use arguments::{parse, parse_from, process_variable};
-pub use file::from_toml_except;
 pub use file::{SyntaxError, from_json, from_toml, port};
 pub use size::parse_bytes;
 pub use text::{decode, decode_lossy, read_text};

@@ -12,7 +12,7 @@ mod recover;
 use std::{io::ErrorKind, ops::Range, path::Path, sync::Arc};
 
 use bytes::Bytes;
-use loop_proto::breakage::{self, Breakage};
+use loop_proto::breakage::Bug;
 use parking_lot::RwLock;
 
 use self::{
@@ -194,7 +194,7 @@ impl LogEngine for SegmentEngine {
 
     fn sync(&mut self) -> Result<(), LogError> {
         self.flush()?;
-        if self.current.in_group && !breakage::is_on(Breakage::LostSync) {
+        if self.current.in_group && !Bug::LostSync.is_on() {
             self.current.file.sync_data().map_err(self.io("sync a segment"))?;
             self.current.in_group = false;
         }

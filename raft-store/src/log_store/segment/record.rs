@@ -3,7 +3,7 @@
 //! A record: length of the payload (u32), checksum (u32) of all that follows and of the length, kind (u8),
 //! index (u64), payload. Numbers are big-endian. Zeros where a record would begin mean that none does.
 
-use loop_proto::breakage::{self, Breakage};
+use loop_proto::breakage::Bug;
 
 /// Bytes before the payload.
 pub(super) const HEADER: usize = 4 + 4 + 1 + 8;
@@ -62,7 +62,7 @@ pub(super) fn parse(bytes: &[u8]) -> Option<(Kind, u64, &[u8])> {
     let (header, payload) = bytes.split_first_chunk::<HEADER>()?;
     let (len, rest) = (payload_len(header), &header[8..]);
     let crc = u32::from_be_bytes([header[4], header[5], header[6], header[7]]);
-    let whole = crc == checksum(len, &[rest, payload]) || breakage::is_on(Breakage::TornWriteTaken);
+    let whole = crc == checksum(len, &[rest, payload]) || Bug::TornWriteTaken.is_on();
     if len as usize != payload.len() || !whole {
         return None;
     }

@@ -49,7 +49,6 @@ pub struct SetPassword {
 
 /// Gives an account another address.
 #[derive(Clone)]
-#[non_exhaustive]
 pub struct ChangeAddress {
     /// The account's address, in lower case.
     pub email: String,

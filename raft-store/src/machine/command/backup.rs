@@ -22,7 +22,6 @@ const NEXT_FORUM_ID_MAX: usize = 1 << 31;
 /// One of them.
 #[derive(Clone)]
 #[allow(missing_docs)]
-#[non_exhaustive]
 pub enum BackupStep {
     Verified,
     Begin { ids: SetIdsApart, restoration: v1::Restoration, holds_visitors: bool },

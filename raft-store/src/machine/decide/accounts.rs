@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use loop_atomjump::{fake_ip, made_up_name, new_rows};
 use loop_proto::{
-    ids::{EmailKey, HubTime},
+    ids::EmailKey,
     v1::{self, RejectionCode, fact::Kind as FactKind, outcome::Kind},
 };
 
@@ -18,7 +18,6 @@ use super::{
         },
         evolve::Change,
         forum::{Access, Forum},
-        level,
         record::{FactsBody, Record, RecordBody},
         sessions::{self, SessionKey},
         state::HubState,
@@ -67,7 +66,7 @@ pub(super) fn log_in(state: &HubState, command: LogIn) -> Decided {
                 false => BegunSession::with_new_user(state, session)?,
             };
             let (user, email) = (begun.record.user_id, email.clone());
-            let opened_at = if state.level >= level::ACCOUNT_DATES { state.now } else { HubTime::default() };
+            let opened_at = state.now;
             let (name, language) = Default::default();
             (
                 begun,
@@ -96,10 +95,8 @@ pub(super) fn log_in(state: &HubState, command: LogIn) -> Decided {
     let version = state.newest() + begun.records();
     let round = (user, email.as_str(), account.passwords);
     begun.record = sessions::logged_in(&begun.record, round, version, state.now);
-    if state.level >= level::ACCOUNT_NAMES {
-        account.name = called(&name, &account, &begun.record);
-        Arc::make_mut(&mut begun.record).name.clone_from(&account.name);
-    }
+    account.name = called(&name, &account, &begun.record);
+    Arc::make_mut(&mut begun.record).name.clone_from(&account.name);
     let mut changes = begun.changes(state);
     changes.extend(owned);
     changes.extend(inheritance.map(|entry| Change::SiteEntryStored(Arc::new(entry))));
@@ -148,8 +145,7 @@ pub(super) fn set_password(state: &HubState, command: SetPassword) -> Decided {
     if compared.is_some_and(|compared| compared != known.password) {
         return Err(wrong_password());
     }
-    let round = u32::from(state.level >= level::PASSWORD_ROUNDS);
-    let passwords = known.passwords.saturating_add(round);
+    let passwords = known.passwords.saturating_add(1);
     let account = Account { email, password, passwords, ..known.clone() };
     let mut changes = end_subscriptions(state, known.user, None);
     changes.push(Change::AccountStored(account));

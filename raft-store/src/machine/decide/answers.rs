@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use loop_atomjump::{Claim, Known};
 use loop_proto::{
-    breakage::{self, Breakage},
+    breakage::Bug,
     ids::{ForumId, MessageId, RequestId, TaskId},
     v1::{self, RejectionCode, fact::Kind as FactKind, outcome::Kind},
 };
@@ -36,7 +36,7 @@ pub(super) fn answer_task(state: &HubState, proposal: RequestId, command: Answer
         return answer_again(state, proposal, &command);
     };
     present_peer(state, command.peer)?;
-    if !breakage::is_on(Breakage::EpochUnchecked)
+    if !Bug::EpochUnchecked.is_on()
         && let Some(no) = forum.out_of_turn(command.peer, command.epoch)
     {
         return Err(no);
@@ -89,7 +89,7 @@ fn check_rules(
     facts: &v1::Facts,
     command: &AnswerTask,
 ) -> Result<(), v1::Rejection> {
-    if breakage::is_on(Breakage::ConformUnchecked) {
+    if Bug::ConformUnchecked.is_on() {
         return Ok(());
     }
     let claim = Claim {
@@ -110,7 +110,7 @@ fn without_late_hides(state: &HubState, mut facts: v1::Facts) -> v1::Facts {
         }
         _ => false,
     };
-    if state.level >= level::REFUSALS && !breakage::is_on(Breakage::FinishedHidden) {
+    if state.level >= level::PREVIEW_1 && !Bug::FinishedHidden.is_on() {
         facts.facts.retain(|fact| !is_late(fact));
     }
     facts
@@ -153,7 +153,7 @@ pub(super) fn message_steps(
     let tombstone = |fact: &v1::Fact| {
         let Some(FactKind::MessageRemoved(row)) = &fact.kind else { return None };
         let is_finished = !state.open_messages.contains(MessageId::new(row.id)?);
-        let key = state.forum(forum).filter(|_| is_finished && state.level >= level::ERASURE)?.key;
+        let key = state.forum(forum).filter(|_| is_finished && state.level >= level::PREVIEW_2)?.key;
         Some(Change::Erasure(ErasureChange::Tombstone(Tombstone::Message(key, row.id))))
     };
     let steps = steps.chain(unwritten).map(|step| Change::MessageStepped { forum, step });

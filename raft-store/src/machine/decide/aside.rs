@@ -21,7 +21,7 @@ use super::{
     decision::{Decided, Decision, full, next_record},
 };
 
-/// Below [`level::DESERTED_SHARE`], a forum whose facts do not fit is left out and the log goes on to wait for it. From there on it is
+/// Below [`level::PREVIEW_2`], a forum whose facts do not fit is left out and the log goes on to wait for it. From there on it is
 /// taken in any case: its facts are in memory already, and in the log they would hold back every record behind them.
 pub(super) fn keep_aside(state: &HubState, command: KeepAside) -> Decision {
     let mut changes = Vec::new();
@@ -37,7 +37,7 @@ pub(super) fn keep_aside(state: &HubState, command: KeepAside) -> Decision {
             continue;
         };
         let sum = (records + kept.records().len(), bytes + kept.bytes());
-        if state.level >= level::DESERTED_SHARE || state.aside.has_room(sum.0, sum.1) {
+        if state.level >= level::PREVIEW_2 || state.aside.has_room(sum.0, sum.1) {
             (records, bytes) = sum;
             begun.insert(begin.forum, kept);
         }

@@ -26,7 +26,7 @@ pub(super) fn decide(state: &HubState, step: BackupStep) -> Decided {
     match step {
         BackupStep::Verified => {
             let mut changes = vec![noted(v1::BackupState { verified_at_ms: state.now.0, ..known })];
-            if state.level >= level::REMINDERS {
+            if state.level >= level::RELEASE_1_0 {
                 changes.push(Change::RemindersSet(state.reminders.after_backup(state.now)));
             }
             Ok(Decision::done(changes))

@@ -38,7 +38,7 @@ pub(super) fn publish(state: &HubState, files: BTreeMap<String, ContentFile>) ->
 pub(super) fn hold(state: &HubState, command: &HoldContent) -> Decided {
     let HoldContent { path, hash, peer, instead_of, encrypted } = command;
     present_peer(state, *peer)?;
-    if let Some(encrypted) = encrypted.as_ref().filter(|_| state.level >= level::SAFE_DEFAULTS) {
+    if let Some(encrypted) = encrypted.as_ref().filter(|_| state.level >= level::RELEASE_2_0) {
         return replace_by_ciphertext(state, path, encrypted);
     }
     let picture = UploadName::of_path(path);
@@ -47,7 +47,7 @@ pub(super) fn hold(state: &HubState, command: &HoldContent) -> Decided {
     let is_restricted =
         picture.is_some_and(|(name, ..)| state.needs_trusted_peer(state.uploads.upload(name)));
     // A peer that is named in its own place has lost the file.
-    let is_missing = state.level >= level::MISSING_FILES && *instead_of == Some(*peer);
+    let is_missing = state.level >= level::RELEASE_0_4 && *instead_of == Some(*peer);
     if is_restricted && !is_missing && !state.is_trusted(*peer) {
         return Err(untrusted(*peer));
     }
@@ -55,7 +55,7 @@ pub(super) fn hold(state: &HubState, command: &HoldContent) -> Decided {
         is_restricted && !is_missing && instead_of.is_some_and(|other| !state.is_trusted(other));
     // An eviction shortens only a full list, so two holders are always left.
     let is_evicted = |file: &ContentFile| {
-        state.level >= level::EVICTION
+        state.level >= level::RELEASE_0_3
             && file.holders.len() == HOLDERS_MAX
             && instead_of.is_some_and(|other| other != *peer && file.holders.contains(&other))
     };

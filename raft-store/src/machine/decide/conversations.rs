@@ -109,7 +109,7 @@ pub(super) fn is_outdated(state: &HubState, proposed: &Entry) -> bool {
     };
     let newest = now.message_ids.last();
     // A restore adds messages, and may add so many that the newest one here is no longer listed.
-    let is_extended = state.level >= level::FAITHFUL_RESTORES
+    let is_extended = state.level >= level::RELEASE_0_3
         && newest.is_some_and(|id| {
             copy.message_ids.contains(id) || copy.is_truncated && copy.message_ids.first() > newest
         });

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use loop_atomjump::{NameHolders, RANK_MAX, hash_of_posted_name};
 use loop_proto::{
-    breakage::{self, Breakage, Bug},
+    breakage::Bug,
     ids::{MessageId, RequestId},
     v1::{self, fact::Kind as FactKind, outcome::Kind},
 };
@@ -61,7 +61,7 @@ pub(super) fn draft_task(state: &HubState, request: RequestId, command: DraftTas
         return Ok(Decision { answer: Kind::TaskAppended(task.appended()), changes: task.changes });
     };
     // A private post in a read-only forum is drafted as a refusal, whose receipt names no message.
-    let is_refusal = facts.facts.is_empty() && state.level >= level::ENCRYPTION;
+    let is_refusal = facts.facts.is_empty() && state.level >= level::RELEASE_0_4;
     if !is_refusal && let (Some(id), None) = (task.message_id, task.open_message) {
         receipt.sid_json = Some(id.get().to_string());
     }
@@ -87,7 +87,7 @@ pub(super) fn draft_task(state: &HubState, request: RequestId, command: DraftTas
         let record = sessions::changed(&before, &change, id, state.now);
         changes.push(Change::SessionStored(key, Session { record, stored_at: state.session_time() }));
     }
-    if needs_new_epoch && !breakage::is_on(Breakage::DraftKeepsEpoch) {
+    if needs_new_epoch && !Bug::DraftKeepsEpoch.is_on() {
         let mut next = ReplicaSetChange::of(state, forum);
         next.lead(forum.primary)?;
         changes.extend(next.recorded(next_record(state, ahead + 1)?).1);
@@ -114,7 +114,7 @@ fn voids_open_tasks(state: &HubState, task: &NewTask<'_>, is_private: bool) -> b
 /// The open tasks of a deserted forum do not count, because they are executed after the draft.
 fn passes_namesake(state: &HubState, task: &NewTask<'_>, premises: &v1::Premises) -> bool {
     let forum = task.forum;
-    if state.level < level::SAFE_DEFAULTS
+    if state.level < level::RELEASE_2_0
         || premises.name == 0
         || forum.open_tasks.is_empty()
         || state.is_deserted(forum)
@@ -135,9 +135,9 @@ fn passes_namesake(state: &HubState, task: &NewTask<'_>, premises: &v1::Premises
 
 /// `None` if a premise has failed; else by how many ranks the author has moved back among the holders of the name.
 fn check_premises(state: &HubState, task: &NewTask<'_>, premises: &v1::Premises) -> Option<usize> {
-    require(is_same_session(task, premises), Breakage::DraftIgnoresSession)?;
+    require(is_same_session(task, premises), Bug::DraftIgnoresSession)?;
     let target = (task.message_id.is_some(), task.open_message.map_or(0, MessageId::get));
-    require(target == (premises.creates_message, premises.open_message), Breakage::DraftIgnoresMessage)?;
+    require(target == (premises.creates_message, premises.open_message), Bug::DraftIgnoresMessage)?;
     if task.forum.newest_record <= premises.as_of {
         return Some(0);
     }
@@ -147,12 +147,12 @@ fn check_premises(state: &HubState, task: &NewTask<'_>, premises: &v1::Premises)
     let drafted_rank = holders.rank(me).min(RANK_MAX);
     for change in state.recent_changes.since(task.forum.id, premises.as_of)? {
         let (RowChange::Stored { message, .. } | RowChange::Gone { message }) = change else {
-            require(false, Breakage::DraftIgnoresForum)?;
+            require(false, Bug::DraftIgnoresForum)?;
             continue;
         };
-        require(message != premises.message_read, Breakage::DraftIgnoresMessage)?;
+        require(message != premises.message_read, Bug::DraftIgnoresMessage)?;
         match change {
-            _ if premises.name == 0 || breakage::is_on(Breakage::DraftIgnoresNames) => {}
+            _ if premises.name == 0 || Bug::DraftIgnoresNames.is_on() => {}
             RowChange::Stored { name: 0, .. } => return None,
             RowChange::Stored { author, name, .. } if name == premises.name => holders.add(author, message),
             // This is no longer somebody's first message under the name, and only rows can tell which one is.
@@ -163,8 +163,8 @@ fn check_premises(state: &HubState, task: &NewTask<'_>, premises: &v1::Premises)
     holders.rank(me).min(RANK_MAX).checked_sub(drafted_rank)
 }
 
-fn require(holds: bool, unless_broken: Breakage) -> Option<()> {
-    (holds || breakage::is_on(unless_broken)).then_some(())
+fn require(holds: bool, unless_broken: Bug) -> Option<()> {
+    (holds || unless_broken.is_on()).then_some(())
 }
 
 fn is_same_session(task: &NewTask<'_>, premises: &v1::Premises) -> bool {

@@ -57,9 +57,9 @@ pub(super) fn open_forum(state: &HubState, command: &OpenForum) -> Decided {
     let answer = forum_opened(id, &assignment, false);
     let occupancy = Occupancy::of_new_forum(state.elapsed_time());
     let mut forum = Forum::new(id, command.key, &assignment, state.now, occupancy);
-    forum.access.is_writable = state.level >= level::REFUSALS;
+    forum.access.is_writable = state.level >= level::PREVIEW_1;
     forum.access.claim = if command.is_claimable { Claim::Open } else { Claim::Closed };
-    forum.occupancy.subscribers = (state.level >= level::SUBSCRIBERS).then(Default::default);
+    forum.occupancy.subscribers = (state.level >= level::RELEASE_0_4).then(Default::default);
     let row = new_rows::new_forum(id, command.key, &command.title, command.decays_at_s, state.now);
     // Whoever reads the stream learns first who holds the forum.
     let bodies = [

@@ -66,7 +66,7 @@ pub(super) fn repair_messages(state: &HubState, command: RepairMessages) -> Deci
         |id: &u32| (is_complete || state.tombstones.has_message(forum.key, *id)) && !shown.contains_key(id);
     let forum_id = forum.id.get();
     // A hidden row would keep its text. Only that of an unfinished message must stay.
-    let hide = |id| match state.level >= level::ERASURE
+    let hide = |id| match state.level >= level::PREVIEW_2
         && MessageId::new(id).is_none_or(|id| !state.open_messages.contains(id))
     {
         true => FactKind::MessageRemoved(v1::MessageRemoved { id, forum_id }),

@@ -67,9 +67,7 @@ pub(super) fn store_rows(state: &HubState, command: StoreRows) -> Decided {
         matches!(row, FactKind::ForumStored(row) if row.access() == v1::ForumAccess::PublicAdminWriteOnly)
     });
     let read_only = rows.iter().rev().find_map(|row| match row {
-        FactKind::ForumStored(row) if state.level >= level::SAFE_DEFAULTS => {
-            Some(new_rows::is_read_only(row))
-        }
+        FactKind::ForumStored(row) if state.level >= level::RELEASE_2_0 => Some(new_rows::is_read_only(row)),
         _ => None,
     });
     let epoch = forum.map(|forum| forum.epoch).unwrap_or_default();

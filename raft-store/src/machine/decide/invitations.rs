@@ -2,7 +2,7 @@
 //! with what is so, because a hub repeats a proposal whose outcome it did not hear.
 
 use loop_proto::{
-    breakage::{self, Breakage},
+    breakage::Bug,
     ids::{ForumId, PeerId, RequestId, TaskId},
     v1::{self, RejectionCode, outcome::Kind},
 };
@@ -213,7 +213,7 @@ pub(super) fn cut_over(state: &HubState, forum: ForumId, invitation: TaskId, thr
     let (forum, invitation) = (step.forum, step.invitation);
     match step.stage {
         Some(JoinStage::CatchingUp) => {}
-        Some(_) if breakage::is_on(Breakage::CutOverByWallClock) => {}
+        Some(_) if Bug::CutOverByWallClock.is_on() => {}
         Some(_) => return Err(step.wrong_stage()),
         None => return step.over(),
     }
@@ -222,7 +222,7 @@ pub(super) fn cut_over(state: &HubState, forum: ForumId, invitation: TaskId, thr
         return step.end(state, InvitationStatus::Timeout, v1::RejectReason::Unspecified);
     }
     let least = forum.newest_record.saturating_sub(CUT_OVER_LAG_MAX);
-    if through < least && !breakage::is_on(Breakage::CutOverByWallClock) {
+    if through < least && !Bug::CutOverByWallClock.is_on() {
         return Err(rejection(RejectionCode::NotCaughtUp, through, least));
     }
     let (served, max) = (forum.serving().count() as u64, state.bounds.replicas_max);

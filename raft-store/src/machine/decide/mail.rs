@@ -23,7 +23,7 @@ pub(super) fn ask(state: &HubState, proposal: RequestId, mail: AskMail) -> Decid
     }
     let mut changes = Vec::new();
     match state.mail.number_of(&mail) {
-        Some(_) if state.level < level::RENEWED_MAIL => return Ok(Decision::done(changes)),
+        Some(_) if state.level < level::RELEASE_1_0 => return Ok(Decision::done(changes)),
         // The earlier one may be on its way at this moment, with an address that has been corrected since. So the new one replaces it.
         Some(earlier) => {
             changes.push(Change::MailStepped(MailStep::Claimed(ClaimMail::Asked(earlier), proposal)))

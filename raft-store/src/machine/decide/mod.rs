@@ -140,7 +140,7 @@ pub(super) fn decide(state: &HubState, Stamped { request, command, .. }: Stamped
 
 /// What time and bounds make due after a command; `None` for nothing.
 pub(super) fn upkeep(state: &HubState, is_tick: bool) -> Option<Upkeep> {
-    let clears_many = is_tick && state.level >= level::TICKS_CLEAR_RECEIPTS;
+    let clears_many = is_tick && state.level >= level::RELEASE_0_2;
     let receipts_max = if clears_many { LAPSED_PER_TICK_MAX } else { LAPSED_PER_APPLY_MAX };
     let (bounds, elapsed_time) = (&state.bounds, state.elapsed_time());
     let through = state.tasks.trim_point_for(

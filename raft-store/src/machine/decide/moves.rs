@@ -56,7 +56,7 @@ fn forum_changes(state: &HubState, saved: &v1::ForumDetails) -> Vec<Change> {
     let Some(forum) = id.and_then(|id| state.forum(id)) else { return Vec::new() };
 
     let is_user = |user: &u32| (1..state.next_user).contains(&u64::from(*user));
-    let owner = Some(saved.guest_owner).filter(|user| state.level < level::SAFE_DEFAULTS && is_user(user));
+    let owner = Some(saved.guest_owner).filter(|user| state.level < level::RELEASE_2_0 && is_user(user));
     let access = Access {
         owner: forum.access.owner.or(owner),
         claim: if saved.is_claimed { Claim::Made } else { forum.access.claim },

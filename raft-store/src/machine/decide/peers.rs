@@ -30,7 +30,7 @@ pub(super) fn register_peer(state: &HubState, command: RegisterPeer) -> Decided 
     let code = join_code.map(|code| state.join_code(&code, &secret_hash, state.now)).transpose();
     let code = code.map_err(not_good)?;
     let known = state.peer_by_secret_hash(&secret_hash);
-    let is_noted = state.level >= level::BY_TOKEN;
+    let is_noted = state.level >= level::PREVIEW_1;
     let (owner, by_token) = match (code, known) {
         (Some((_, code)), _) => (code.owner.clone(), None),
         // An operator has said whose it is, and the token does not say otherwise.
@@ -74,7 +74,7 @@ pub(super) fn register_anchor(state: &HubState, hub: HubId, secret_hash: [u8; 32
     let answer = Kind::PeerRegistered(v1::PeerRegistered { peer_id: peer.id.get() });
     let former = state.peers().filter(|other| other.anchor_of == Some(hub) && other.id != peer.id);
     // Its disk is the operator's still.
-    let is_entrusted = state.level >= level::CONFINEMENT;
+    let is_entrusted = state.level >= level::RELEASE_0_2;
     let admitted = archive::admit(state, peer.id, false);
     let mut changed: Vec<Peer> =
         former.map(|other| Peer { anchor_of: None, is_entrusted, ..other.clone() }).collect();
@@ -91,7 +91,7 @@ const LOOKED_AT_MAX: usize = 16;
 /// The place of somebody whom nobody would miss: gone, without a copy or a file. Rather of who was there the least. Whoever came by a join code
 /// could not come again, so they keep theirs for as long as the code is known.
 fn free_place(state: &HubState) -> Option<PeerId> {
-    if state.level < level::TAKEN_PLACES {
+    if state.level < level::PREVIEW_1 {
         return None;
     }
     let now = state.elapsed_time();

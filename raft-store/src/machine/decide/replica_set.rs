@@ -1,7 +1,7 @@
 //! A forum's next set of replicas, until it is a record. Never decides whether a step may be taken.
 
 use loop_proto::{
-    breakage::{self, Breakage},
+    breakage::Bug,
     ids::{ForumEpoch, PeerId, TaskId},
     v1::{self, outcome::Kind},
 };
@@ -57,7 +57,7 @@ impl<'a> ReplicaSetChange<'a> {
 
     /// Makes `peer` the primary, under a new epoch.
     pub fn lead(&mut self, peer: PeerId) -> Result<(), v1::Rejection> {
-        let step = u64::from(!breakage::is_on(Breakage::EpochNotRaised));
+        let step = u64::from(!Bug::EpochNotRaised.is_on());
         self.epoch = ForumEpoch(self.epoch.0.checked_add(step).ok_or_else(exhausted)?);
         self.primary = peer;
         Ok(())
@@ -285,7 +285,7 @@ pub(super) fn replacing<'a>(state: &'a HubState, forum: &'a Forum, peer: PeerId)
 
 /// Whether a copy that cannot be brought up to date at once is kept.
 fn keeps_outdated(state: &HubState) -> bool {
-    state.level >= level::OUTDATED_COPIES && !breakage::is_on(Breakage::OutdatedLetGo)
+    state.level >= level::PREVIEW_1 && !Bug::OutdatedLetGo.is_on()
 }
 
 /// The answer to a step that was taken before.

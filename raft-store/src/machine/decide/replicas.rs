@@ -1,7 +1,7 @@
 //! Steps of a replica that has a copy: it is confirmed, removed, serves again, or has missed records.
 
 use loop_proto::{
-    breakage::{self, Breakage},
+    breakage::Bug,
     ids::{ForumId, PeerId, RequestId, TaskId},
     v1::{self, RejectionCode},
 };
@@ -77,7 +77,7 @@ fn check_others(
     } else {
         (others().count() as u64, 1)
     };
-    if held < needed && !breakage::is_on(Breakage::LastCopyRemoved) {
+    if held < needed && !Bug::LastCopyRemoved.is_on() {
         return Err(rejection(RejectionCode::LastReplica, held, needed));
     }
     Ok(())
@@ -130,7 +130,7 @@ pub(super) fn reinstate_replica(state: &HubState, forum: ForumId, peer: PeerId) 
 }
 
 fn notes_gaps(state: &HubState) -> bool {
-    state.level >= level::GAPS && !breakage::is_on(Breakage::GapNotNoted)
+    state.level >= level::PREVIEW_1 && !Bug::GapNotNoted.is_on()
 }
 
 /// A copy that lacks records, or has lacked them, is the best there is. It gets what is kept aside, which is the last part of these.
@@ -239,7 +239,7 @@ pub(super) fn with_version(
     mut restarted: Decision,
 ) -> Decision {
     let is_new = state.peer(peer).is_some_and(|peer| peer.keeps_outdated != keeps_outdated);
-    let noted = state.level >= level::OUTDATED_COPIES && is_new;
+    let noted = state.level >= level::PREVIEW_1 && is_new;
     restarted.changes.extend(noted.then_some(Change::OutdatedKept { peer, is_so: keeps_outdated }));
     restarted
 }
@@ -250,7 +250,7 @@ fn heir(state: &HubState, forum: &Forum, peer: PeerId) -> Option<PeerId> {
     let others = forum.serving().filter(|other| *other != peer).filter_map(|other| state.peer(other));
     let present = others.filter(|other| other.state != PeerState::Removed);
     let unconfirmed = |peer: &Peer| forum.replica(peer.id).is_none_or(|replica| !replica.is_confirmed());
-    let away = |peer: &Peer| state.level >= level::PRESENT_HEIRS && !peer.attendance.connected;
+    let away = |peer: &Peer| state.level >= level::PREVIEW_1 && !peer.attendance.connected;
     present
         .min_by_key(|other| (unconfirmed(other), away(other), other.state != PeerState::Active))
         .map(|other| other.id)

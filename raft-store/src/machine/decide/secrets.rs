@@ -112,7 +112,7 @@ fn retire_subscription(
     subscription: &v1::PushSubscription,
     key: &bytes::Bytes,
 ) -> Vec<Change> {
-    if state.level < level::SAFE_DEFAULTS || key.is_empty() {
+    if state.level < level::RELEASE_2_0 || key.is_empty() {
         return vec![Change::SiteEntryRemoved(Key::of_subscription(site, subscription.id))];
     }
     let retired = v1::PushSubscription { retired_key: key.clone(), ..subscription.clone() };
@@ -164,7 +164,7 @@ pub(super) fn after_retired_key(state: &HubState, entry: &Entry) -> Vec<Change> 
     let (site, Value::Site(new)) = (entry.key.scope, &entry.value) else { return Vec::new() };
     let is_retired = |key: &String| !new.keys.contains(key);
     let has_retired = state.sites.site(site).is_some_and(|old| old.keys.iter().any(is_retired));
-    if !has_retired || state.level < level::ROTATION || !state.uses_sign_on(site) {
+    if !has_retired || state.level < level::RELEASE_1_0 || !state.uses_sign_on(site) {
         return Vec::new();
     }
     revoke_sign_ons(state, Some(site))
@@ -176,7 +176,7 @@ fn revoke_sign_ons(state: &HubState, site: Option<Scope>) -> Vec<Change> {
     const REVOKED_S: u64 = 1;
 
     let revoke = |key: SessionKey| match state.sessions.get(&key) {
-        Some(record) if state.level >= level::SAFE_DEFAULTS => {
+        Some(record) if state.level >= level::RELEASE_2_0 => {
             let record = Arc::new(v1::SessionRecord { ends_at_s: REVOKED_S, ..(**record).clone() });
             Change::SessionStored(key, Session { record, stored_at: state.session_time() })
         }
@@ -196,7 +196,7 @@ pub(super) fn after_archive_change(state: &HubState, next: &v1::ArchiveState) ->
             copy.condition() != ArchiveCondition::Current || copy.at_ms <= former.since_ms
         })
     });
-    let is_changed = state.level >= level::ROTATION && former_archives != state.secrets.former_archives;
+    let is_changed = state.level >= level::RELEASE_1_0 && former_archives != state.secrets.former_archives;
     is_changed.then(|| Change::SecretsSet(v1::Secrets { former_archives, ..state.secrets.clone() }))
 }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use loop_atomjump::new_rows;
 use loop_proto::{
-    breakage::{self, Breakage},
+    breakage::Bug,
     sites::Scope,
     v1::{self, fact::Kind as FactKind},
 };
@@ -76,7 +76,7 @@ impl BegunSession {
         let followed = self.followed(state);
         let made = self.made_user.map(|(user, record)| Change::UserMade { user, record });
         let session = Session { record: self.record, stored_at: state.session_time() };
-        let kept = !breakage::is_on(Breakage::ForgottenSession);
+        let kept = !Bug::ForgottenSession.is_on();
         let left = self.left.map(Change::SessionEnded);
         let stored = kept.then_some(Change::SessionStored(self.id, session));
         made.into_iter().chain(left).chain(stored).chain(followed).collect()

@@ -180,9 +180,8 @@ fn can_subscribe(state: &HubState, site: Scope, new: &v1::PushSubscription) -> b
 /// has their names, so each keeps its entry for a restore of the site.
 fn former_site(state: &HubState, removed: &Key) -> Option<Entry> {
     let Value::Forum(forum) = &state.sites.get(removed)?.value else { return None };
-    (state.level >= level::FAITHFUL_RESTORES
-        && Scope::of_prefix(forum.name.as_bytes()) == Some(removed.scope))
-    .then(|| Entry::of(Scope(removed.id), Value::FormerSite((**forum).clone())))
+    (state.level >= level::RELEASE_0_3 && Scope::of_prefix(forum.name.as_bytes()) == Some(removed.scope))
+        .then(|| Entry::of(Scope(removed.id), Value::FormerSite((**forum).clone())))
 }
 
 /// Forums that join a site need no confinement of their own that the site's covers, and follow the site's from then on.
@@ -192,7 +191,7 @@ fn absorbed(state: &HubState, site: Scope, store: &[Arc<Entry>]) -> Vec<Change> 
         .find_map(|entry| if let Value::Confinement(record) = entry.value { Some(record) } else { None });
     let mut of_site = stored.or_else(|| state.sites.confinement(site));
     let is_desk = |entry: &Arc<Entry>| matches!(&entry.value, Value::Site(record) if record.desk);
-    if state.level >= level::FAITHFUL_RESTORES && (state.sites.is_desk(site) || store.iter().any(is_desk)) {
+    if state.level >= level::RELEASE_0_3 && (state.sites.is_desk(site) || store.iter().any(is_desk)) {
         // Outside its desk, a forum is kept closed as one for members.
         of_site.get_or_insert_default().members_only = true;
     }
@@ -233,7 +232,7 @@ fn screen(state: &HubState, sender: &v1::Sender, task: &AppendTask, mut decision
         decision.changes.extend(spent.map(|budget| stored(Entry::of(scope, Value::Budget(budget)))));
     }
     let before = state.sites.member(scope, user_id);
-    let has_outbox = state.level >= level::OUTBOX && applicant.site_version != 0;
+    let has_outbox = state.level >= level::RELEASE_0_2 && applicant.site_version != 0;
     let has_page = has_outbox && !sender.page.is_empty();
     let member = v1::SiteMember {
         user_id,
@@ -298,7 +297,7 @@ fn hold(
         return Err(outdated());
     }
     message.at_s = state.now.seconds();
-    if state.level < level::OUTBOX {
+    if state.level < level::RELEASE_0_2 {
         message.page.clear();
     }
     let notification = v1::Notification {
@@ -355,7 +354,7 @@ fn resume(state: &HubState, user: u32, name: String, session: SessionKey) -> Dec
         return Err(outdated());
     }
     let mut begun = BegunSession::known(session, sessions::new(&session, user, state.newest(), state.now));
-    if state.level >= level::OUTBOX {
+    if state.level >= level::RELEASE_0_2 {
         Arc::make_mut(&mut begun.record).name = name;
     }
     let answer = outcome::Kind::SessionUser(v1::SessionUser { user_id: user });

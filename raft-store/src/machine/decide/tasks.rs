@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use loop_proto::{
-    breakage::{self, Breakage},
+    breakage::Bug,
     ids::{ForumId, ForumKey, MessageId, RequestId, TaskId},
     sites::FRONT_PAGE_FORUM,
     v1::{self, RejectionCode, outcome::Kind},
@@ -52,7 +52,7 @@ pub(super) fn appended_before(
     forum: ForumId,
 ) -> Result<Option<v1::TaskAppended>, v1::Rejection> {
     known_forum(state, forum)?;
-    let seen = state.receipts.get(request).filter(|_| !breakage::is_on(Breakage::DuplicateOnResend));
+    let seen = state.receipts.get(request).filter(|_| !Bug::DuplicateOnResend.is_on());
     let Some(seen) = seen else { return Ok(None) };
     // The forum it was answered in may have been closed since, and opened anew: it is answered all the same.
     if seen.forum != forum && state.forum(seen.forum).is_some() {
@@ -133,7 +133,7 @@ impl<'a> NewTask<'a> {
 
 /// Returns what a write changes about who owns its forum, or who can claim it. A robot has no session.
 fn change_of_access(state: &HubState, forum: &Forum, writer: Option<&v1::SessionRecord>) -> Option<Change> {
-    if state.level < level::SAFE_DEFAULTS {
+    if state.level < level::RELEASE_2_0 {
         let owner = writer.filter(|writer| is_first_author(state, forum, writer))?.user_id;
         return Some(Change::ForumOwned { forum: forum.id, owner });
     }
@@ -142,16 +142,14 @@ fn change_of_access(state: &HubState, forum: &Forum, writer: Option<&v1::Session
     (claim != forum.access.claim).then(changed)
 }
 
-/// Returns whether a writer gets the forum, as the logs of the levels before [`level::SAFE_DEFAULTS`] have it.
+/// Returns whether a writer gets the forum, as the logs of the levels before [`level::RELEASE_2_0`] have it.
 fn is_first_author(state: &HubState, forum: &Forum, writer: &v1::SessionRecord) -> bool {
     let is_new = forum.tasks_appended == 0
         && forum.occupancy.finished_ever == 0
         && state.sites.of_forum(forum.key).is_none();
-    let is_front_page = || {
-        state.level >= level::UNOWNED_FRONT_PAGE
-            && forum.key == ForumKey::of_name(FRONT_PAGE_FORUM.as_bytes())
-    };
-    is_new && !is_front_page() && (state.level >= level::FIRST_AUTHORS || !writer.email.is_empty())
+    let is_front_page =
+        || state.level >= level::RELEASE_1_0 && forum.key == ForumKey::of_name(FRONT_PAGE_FORUM.as_bytes());
+    is_new && !is_front_page() && (state.level >= level::PREVIEW_1 || !writer.email.is_empty())
 }
 
 pub(super) fn check_task_bounds(
@@ -169,7 +167,7 @@ pub(super) fn check_task_bounds(
     // Their tasks stay open until a peer returns, so all of them together get half of the room.
     let is_half_full = state.tasks.open_tasks().len() as u64 >= bounds.open_tasks_max / 2
         || state.tasks.open_bytes() >= bounds.open_tasks_bytes_max / 2;
-    if is_half_full && state.level >= level::DESERTED_SHARE && state.is_deserted(forum) {
+    if is_half_full && state.level >= level::PREVIEW_2 && state.is_deserted(forum) {
         return Err(full(bounds.open_tasks_max / 2));
     }
     if forum.open_tasks.len() as u64 >= bounds.open_tasks_per_forum_max {

@@ -42,17 +42,15 @@ pub(super) fn store(state: &HubState, command: StoreUpload) -> Decided {
         return Ok(Decision::unchanged(answer));
     }
     let now = state.elapsed_time();
-    let going: BTreeSet<UploadName> = if state.level >= level::LASTING_UPLOADS {
+    let going: BTreeSet<UploadName> = if state.level >= level::PREVIEW_2 {
         state
             .check_upload(Some(&session.record), small.served_size() + large.served_size())
             .map_err(reached)?;
         BTreeSet::new()
-    } else if state.level >= level::PICTURES_OF_MESSAGES {
+    } else {
         let is_visitor = session.record.email.is_empty();
         let bytes_max = if is_visitor { BYTES_OF_VISITOR_MAX } else { BYTES_OF_ACCOUNT_MAX };
         state.uploads.evicted_by_bytes(user, small.size + large.size, bytes_max, now)
-    } else {
-        state.uploads.evicted_by_count(user, now).into_iter().collect()
     };
     let upload = Upload {
         small,
@@ -61,7 +59,7 @@ pub(super) fn store(state: &HubState, command: StoreUpload) -> Decided {
         forums: BTreeSet::new(),
         messages: BTreeMap::new(),
         is_pinned: false,
-        is_withheld: state.level >= level::CONFINEMENT,
+        is_withheld: state.level >= level::RELEASE_0_2,
     };
     check_holders(state, &upload)?;
     let steps = going.into_iter().map(UploadStep::Removed).chain([UploadStep::Stored(name, upload)]);
@@ -76,14 +74,14 @@ pub(super) fn named_by(
     forum: ForumId,
     names: &BTreeSet<UploadName>,
 ) -> Vec<Change> {
-    if state.level < level::PICTURES_OF_MESSAGES {
+    if state.level < level::PREVIEW_1 {
         return Vec::new();
     }
     let steps = names
         .iter()
-        .filter_map(|name| state.uploads.named_by(*name, message, forum, state.level >= level::HELD_IMAGES));
+        .filter_map(|name| state.uploads.named_by(*name, message, forum, state.level >= level::RELEASE_0_2));
     let is_known =
-        |step: &UploadStep| state.level >= level::LASTING_UPLOADS || !matches!(step, UploadStep::Pinned(_));
+        |step: &UploadStep| state.level >= level::PREVIEW_2 || !matches!(step, UploadStep::Pinned(_));
     steps.filter(is_known).map(Change::UploadStepped).collect()
 }
 
@@ -97,7 +95,7 @@ pub(super) fn release_held(state: &HubState, scope: Scope, removed: &[Key]) -> V
         own.filter_map(|name| Some((name, forum?))).collect()
     };
     let leaving =
-        removed.iter().filter(|_| state.level >= level::HELD_IMAGES).filter_map(|key| state.sites.get(key));
+        removed.iter().filter(|_| state.level >= level::RELEASE_0_2).filter_map(|key| state.sites.get(key));
     let mut released: BTreeSet<_> = leaving.flat_map(|entry| pictures_of(entry)).collect();
     released.retain(|(name, forum)| state.uploads.can_be_released(*name, *forum));
     if !released.is_empty() {
@@ -119,7 +117,7 @@ pub(super) fn restore(state: &HubState, restored: BTreeMap<UploadName, Upload>) 
     }
     let mut changes = Vec::with_capacity(restored.len());
     // Its messages follow, and until then it must not be taken for one that no message shows.
-    if state.level >= level::INVENTORY && restored.values().any(Upload::is_uncounted) {
+    if state.level >= level::RELEASE_0_2 && restored.values().any(Upload::is_uncounted) {
         let images_restored_at_ms = state.elapsed_time().0;
         changes
             .push(super::backup::noted(v1::BackupState { images_restored_at_ms, ..state.sites.backups() }));
@@ -135,10 +133,10 @@ pub(super) fn restore(state: &HubState, restored: BTreeMap<UploadName, Upload>) 
             Some(known) => known.clone().merged(upload),
             None => {
                 // Its messages follow, and a public one lets it go to volunteers. They have it already if the backup knew it as public.
-                let was_public = state.level >= level::EVICTION
+                let was_public = state.level >= level::RELEASE_0_3
                     && state.needs_trusted_peer(None)
                     && upload.holders().any(|peer| !state.is_trusted(peer));
-                let is_withheld = state.level >= level::CONFINEMENT && !was_public;
+                let is_withheld = state.level >= level::RELEASE_0_2 && !was_public;
                 let upload = Upload { stored_at: state.elapsed_time(), is_withheld, ..upload };
                 check_holders(state, &upload).map(|()| upload)?
             }
@@ -164,7 +162,7 @@ impl HubState {
         session: Option<&v1::SessionRecord>,
         bytes: u64,
     ) -> Result<(), (UploadLimit, u64)> {
-        if self.level < level::LASTING_UPLOADS {
+        if self.level < level::PREVIEW_2 {
             return Ok(());
         }
         let bounds = &self.bounds;

@@ -36,7 +36,7 @@ pub(super) fn withdraw(
     proposal: RequestId,
     stored: &[Arc<Entry>],
 ) -> Result<Vec<Change>, v1::Rejection> {
-    if state.level < level::WITHDRAWALS {
+    if state.level < level::RELEASE_0_4 {
         return Ok(Vec::new());
     }
     let posts = stored.iter().flat_map(|job| state.waiting_posts(job)).take(POSTS_MAX);

@@ -21,19 +21,9 @@ fn begun() -> Fingerprints {
 
 /// Record `number` stores a message or removes it.
 fn follow(known: &mut Fingerprints, number: u64, kinds: Vec<Kind>, was_empty: bool, now_ms: u64) {
-    follow_at(known, number, kinds, (was_empty, true), now_ms);
-}
-
-fn follow_at(
-    known: &mut Fingerprints,
-    number: u64,
-    kinds: Vec<Kind>,
-    (was_empty, with_older): (bool, bool),
-    now_ms: u64,
-) {
     let facts: Vec<_> = kinds.into_iter().map(|kind| v1::Fact { kind: Some(kind) }).collect();
     let (forum, record) = (id(FORUM), TaskId::new(number).unwrap());
-    known.follow(forum, record, &facts, was_empty, with_older, HubTime(now_ms));
+    known.follow(forum, record, &facts, was_empty, HubTime(now_ms));
     known.check(|_| true).unwrap();
 }
 
@@ -65,24 +55,6 @@ fn messages_are_known_in_the_order_in_which_they_are_shown_and_each_as_it_is_now
     ];
     follow(&mut known, 3, gone.into(), false, 102_000);
     assert_eq!((ids(&known), known.len()), (vec![5], 1));
-}
-
-#[test]
-fn before_that_feature_level_the_newest_of_very_many_messages_are_known() {
-    let mut known = begun();
-    let last = NEWEST_MAX as u32 + 1;
-    let all = (1..=last).map(|id| Kind::MessageStored(message(id, 100))).collect();
-    follow_at(&mut known, 1, all, (true, false), 0);
-    assert_eq!((known.len(), ids(&known)[0]), (NEWEST_MAX + 1 - AGE_AT_ONCE, AGE_AT_ONCE as u32 + 1));
-    let newest = known.of(id(FORUM), false).unwrap();
-    assert!(!newest.is_complete() && newest.reaches((100, last)) && !newest.reaches((100, 1)));
-    let first = AGE_AT_ONCE as u32 + 1;
-    assert!(newest.has_before((100, first + 1)) && !newest.has_before((100, first)));
-    follow_at(&mut known, 2, vec![Kind::MessageStored(message(1, 100))], (false, false), 0);
-    assert!(!ids(&known).contains(&1), "it stands where nothing is known");
-    let many = (last + 1..=3 * last).map(|id| Kind::MessageStored(message(id, 100))).collect();
-    follow_at(&mut known, 3, many, (false, false), 0);
-    assert_eq!((known.len(), ids(&known).last()), (NEWEST_MAX + 1 - AGE_AT_ONCE, Some(&(3 * last))));
 }
 
 #[test]
@@ -159,7 +131,7 @@ fn where_there_is_no_more_room_old_messages_of_the_longest_forum_go_and_then_the
         let is_first = ids.contains(&1);
         let row = |id| v1::MessageStored { forum_id: forum, ..message(id, 1) };
         let facts: Vec<_> = ids.map(|id| v1::Fact { kind: Some(Kind::MessageStored(row(id))) }).collect();
-        known.follow(id(forum), TaskId::new(record).unwrap(), &facts, is_first, true, HubTime(0));
+        known.follow(id(forum), TaskId::new(record).unwrap(), &facts, is_first, HubTime(0));
         known.shrink_to(ALL_MAX as u64);
         let is_complete = |forum| known.of(id(forum), false).map(|known| known.is_complete());
         (known.len(), is_complete(1001), is_complete(1000 + forums))

@@ -6,7 +6,6 @@ use super::entry::{Key, Kind};
 
 /// Where a queue's notifications go.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum Destination {
     /// Into a digest for this user.
     Mail(u32),

@@ -63,10 +63,7 @@ pub fn digest(state: &HubState, index: u64) -> u32 {
         }
         let Some(known) = state.known_messages(forum.id) else { continue };
         known.messages().rev().take(KNOWN).for_each(|message| sum.known(message));
-        // Earlier hubs, which look at the newest alone, would be taken for wrong.
-        if state.level >= level::OLD_FINGERPRINTS {
-            known.sample(round / PARTS as u64, KNOWN).for_each(|message| sum.known(message));
-        }
+        known.sample(round / PARTS as u64, KNOWN).for_each(|message| sum.known(message));
     }
     state.sessions.sample(round).for_each(|session| sum.frame(&Frame::Session(session)));
     for (id, seen) in state.receipts.sample(round) {
@@ -103,7 +100,7 @@ struct Sum {
 impl Sum {
     fn uploads(&mut self, state: &HubState, round: u64) {
         let add = |(name, upload)| self.frame(&Frame::Upload(name, upload));
-        if state.level < level::LASTING_UPLOADS {
+        if state.level < level::PREVIEW_2 {
             return state.uploads.iter().skip(round as usize % PARTS).step_by(PARTS).for_each(add);
         }
         // There may be millions, so the sample begins at a name and does not count its way there.

@@ -201,7 +201,7 @@ pub(super) fn head_but_for_tasks(state: &HubState) -> Head {
         ),
         secrets: (state.secrets != v1::Secrets::default()).then(|| state.secrets.clone()),
         last_said: (state.last_said != LastSaid::default()).then(|| last_said_frame(&state.last_said)),
-        recent_changes: (state.level >= level::DRAFTS).then(|| RecentChangesFrame {
+        recent_changes: (state.level >= level::PREVIEW_2).then(|| RecentChangesFrame {
             changes: state.recent_changes.to_words(),
             forgotten_through: state.recent_changes.forgotten_through(),
         }),

@@ -14,7 +14,7 @@ mod wire;
 
 use std::io::{self, Read, Write};
 
-use loop_proto::breakage::{self, Breakage};
+use loop_proto::breakage::Bug;
 
 pub use self::{
     digest::{COMPARED_EVERY, digest},
@@ -68,10 +68,10 @@ pub fn read(input: &mut dyn Read, len: u64, known: u32) -> Result<HubState, BadS
     }
     let mut state = state?;
     state.check_invariants().map_err(|broken| BadSnapshot::Content(broken.0))?;
-    if breakage::is_on(Breakage::IdReuseAfterFailover) {
+    if Bug::IdReuseAfterFailover.is_on() {
         state.next_message = u64::from(state.bounds.message_id_first);
     }
-    if breakage::is_on(Breakage::SnapshotForgetsSessions) {
+    if Bug::SnapshotForgetsSessions.is_on() {
         state.sessions = Sessions::default();
     }
     Ok(state)

@@ -44,7 +44,7 @@ use super::{
 };
 use loop_atomjump::encryption::MessageKey;
 use loop_proto::{
-    breakage::{self, Breakage},
+    breakage::Bug,
     ids::{ForumEpoch, ForumId, ForumKey, HubId, HubTime, MessageId, PeerId, RequestId, TaskId},
     sites::Scope,
     v1,
@@ -62,7 +62,7 @@ pub(super) fn state(frames: &mut Reader<'_>, known: u32) -> Read<HubState> {
     let mut state = HubState::new((&head.bounds).into());
     state.founded = head.founded;
     state.level = head.level.max(level::FIRST);
-    if state.level >= level::LOCKED_FORUMS_STAY {
+    if state.level >= level::PREVIEW_1 {
         state.forums.keep_locked(HubTime::default());
     }
     state.now = HubTime(head.now_ms);
@@ -510,7 +510,7 @@ fn read_receipts(frames: &mut Reader<'_>, head: &Head, state: &mut HubState) -> 
             at: HubTime(frame.at_ms),
             receipt: Arc::new(frame.receipt),
         };
-        if !breakage::is_on(Breakage::SnapshotForgetsRequests) {
+        if !Bug::SnapshotForgetsRequests.is_on() {
             state.receipts.open(request, task, forum, message);
             state.receipts.answer(request, &answer);
         }

@@ -1,4 +1,4 @@
-//! Which pictures make room for a new one below feature level 15. Logs of those levels must replay to the same state.
+//! Which pictures make room for a new one in release 6f0cca18. Its logs must replay to the same state.
 
 use std::collections::BTreeSet;
 
@@ -21,12 +21,6 @@ pub(in super::super) const BYTES_OF_VISITOR_MAX: u64 = 16 << 20;
 const UNNAMED_GRACE_MS: u64 = 60_000;
 
 impl Uploads {
-    /// The picture that must go where this user uploads another one: of their own, the oldest of too many that no message names; where
-    /// there is no room for anybody's, the oldest of all.
-    pub(in super::super) fn evicted_by_count(&self, user: u32, now: HubTime) -> Option<UploadName> {
-        self.oldest_of_too_many_unnamed(user).or_else(|| self.oldest_of_too_many(now))
-    }
-
     /// The pictures that must go where this user uploads another one of `bytes`, and may have `bytes_max` in all: of their own as
     /// many as it takes, the oldest first; only if none of them goes, and there is no room for anybody's, the oldest of all.
     pub(in super::super) fn evicted_by_bytes(
@@ -110,10 +104,10 @@ mod tests {
         for number in 1..UPLOADS_MAX as u64 {
             uploads.put(named(number), upload(number, Some(178)));
         }
-        assert_eq!(uploads.evicted_by_count(3, HubTime(UPLOADS_MAX as u64)), None);
+        assert_eq!(uploads.oldest_of_too_many(HubTime(UPLOADS_MAX as u64)), None);
         let new = UploadName { user: 2, number: 7 };
         uploads.put(new, upload(50_000, None));
-        let goes_after = |ms| uploads.evicted_by_count(3, HubTime(50_000 + ms));
+        let goes_after = |ms| uploads.oldest_of_too_many(HubTime(50_000 + ms));
         assert_eq!(goes_after(UNNAMED_GRACE_MS - 1), Some(named(1)));
         assert_eq!(goes_after(UNNAMED_GRACE_MS), Some(new));
         assert_eq!((uploads.unnamed(), uploads.len()), (1, UPLOADS_MAX));

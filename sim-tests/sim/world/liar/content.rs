@@ -1,7 +1,7 @@
 //! What a lying peer makes of the rows it is to send: each way must be refused by its hub, and none may reach anybody.
 
 use loop_proto::{
-    breakage::{self, Breakage},
+    breakage::Bug,
     v1::{self, fact::Kind},
 };
 use prost::{Message, bytes::Bytes};
@@ -11,24 +11,24 @@ use rand::{RngExt, rngs::StdRng, seq::IndexedMutRandom};
 pub const SCRIPT: &str = "<img src=x onerror=alert(1)>";
 
 /// Which way of lying each rule is there for.
-const WAYS: [(Breakage, u32); 12] = [
-    (Breakage::TextUnchecked, 1),
-    (Breakage::ColumnsUnchecked, 2),
-    (Breakage::MessageUnchecked, 3),
-    (Breakage::ForumUnchecked, 5),
-    (Breakage::MissingUnchecked, 8),
-    (Breakage::KindUnchecked, 9),
-    (Breakage::SessionUnchecked, 12),
-    (Breakage::PlaceUnchecked, 13),
-    (Breakage::ReceiptUnchecked, 14),
-    (Breakage::RepetitionBelieved, 15),
-    (Breakage::RefusalBelieved, 16),
-    (Breakage::RemovalPassedOver, 17),
+const WAYS: [(Bug, u32); 12] = [
+    (Bug::TextUnchecked, 1),
+    (Bug::ColumnsUnchecked, 2),
+    (Bug::MessageUnchecked, 3),
+    (Bug::ForumUnchecked, 5),
+    (Bug::MissingUnchecked, 8),
+    (Bug::KindUnchecked, 9),
+    (Bug::SessionUnchecked, 12),
+    (Bug::PlaceUnchecked, 13),
+    (Bug::ReceiptUnchecked, 14),
+    (Bug::RepetitionBelieved, 15),
+    (Bug::RefusalBelieved, 16),
+    (Bug::RemovalPassedOver, 17),
 ];
 
 /// The way of lying that nobody stops, if a rule is switched off.
 pub fn unstopped() -> Option<u32> {
-    WAYS.iter().find(|(rule, _)| breakage::is_on(*rule)).map(|(_, way)| *way)
+    WAYS.iter().find(|(rule, _)| rule.is_on()).map(|(_, way)| *way)
 }
 
 /// Changes what an answer says was changed, in one of many ways. Whether there was something to lie about.

@@ -6,7 +6,7 @@ use loop_proto::v1::{self, fact::Kind, record::Body};
 use loop_raft_store::machine::{Bounds, level};
 use rand::{SeedableRng, rngs::StdRng};
 
-use super::{begin, hubs::comes_back_as, millis, secs};
+use super::{begin, hubs::comes_back_as, lost_hubs::until, millis, secs};
 use crate::{
     invariants::facts_of,
     world::{
@@ -17,9 +17,6 @@ use crate::{
         volunteers::Exit,
     },
 };
-
-/// The feature level of release 6f0cca18.
-const RELEASED_LEVEL: u32 = 13;
 
 /// One forum, so that every visitor finds the others' rows.
 pub(super) fn one_forum(_seed: u64) -> Shape {
@@ -34,7 +31,7 @@ pub(super) fn unvisited(seed: u64) -> Shape {
 /// Has the operator switch drafting off, for stories about the answers of peers.
 pub(super) fn switch_off(world: &mut World) -> Result<(), Failure> {
     world.run_until("drafting is off", secs(60) * world.shape.pace.patience, |world| {
-        match world.ledger.settings().0 >= level::DRAFTS && !world.ledger.is_drafting() {
+        match world.ledger.settings().0 >= level::OLDEST_SERVED && !world.ledger.is_drafting() {
             true => return Ok(()),
             false if world.desk.is_idle() => world.desk.order(Order::Drafting(false)),
             false => {}
@@ -97,8 +94,9 @@ pub(super) fn night(world: &mut World) -> Result<(), Failure> {
 
 /// Hubs of the last release are upgraded one by one, the last of them while no peer answers the open tasks.
 pub(super) fn upgrade_with_open_tasks(world: &mut World) -> Result<(), Failure> {
-    world.tune(|tuning| (tuning.known_level, tuning.peer_grace_s) = (RELEASED_LEVEL, 600));
+    world.tune(|tuning| (tuning.known_level, tuning.peer_grace_s) = (level::OLDEST_SERVED, 600));
     begin(world)?;
+    switch_off(world)?;
     comes_back_as(world, 0, level::KNOWN)?;
     comes_back_as(world, 1, level::KNOWN)?;
     for peer in 0..world.peers.len() {
@@ -107,7 +105,13 @@ pub(super) fn upgrade_with_open_tasks(world: &mut World) -> Result<(), Failure> 
     world.add_visitors_who(2, Manner::default());
     world.run_until("open tasks", secs(60), |world| at_least(1, world.ledger.open_tasks().len()))?;
     comes_back_as(world, 2, level::KNOWN)?;
-    world.run_until("the new level", secs(30), |world| at_least(1, world.ledger.is_drafting().into()))?;
+    until(world, "the new level", |world| world.ledger.settings().0 == level::KNOWN)?;
+    world.run_until("drafting is on", secs(60), |world| {
+        if !world.ledger.is_drafting() && world.desk.is_idle() {
+            world.desk.order(Order::Drafting(true));
+        }
+        at_least(1, world.ledger.is_drafting().into())
+    })?;
     let before = world.ledger.newest();
     (0..world.peers.len()).for_each(|peer| world.returns(peer));
     world.run_until("drafts", secs(60), |world| at_least(10, drafted(world, before, None)))?;

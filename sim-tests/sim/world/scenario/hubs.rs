@@ -80,26 +80,58 @@ pub(super) fn missed_by_one(world: &mut World) -> Result<(), Failure> {
     world.settle()
 }
 
-/// Hubs of the version before come back, one after another, as this one, and with other flags. Nothing that the older ones do not
+/// Hubs of the previous release come back, one after another, as this one, and with other flags. Nothing that the older ones do not
 /// know is used meanwhile, so two of them can go back first; bounds are the group's, whatever a hub was started with.
 pub(super) fn upgrade(world: &mut World) -> Result<(), Failure> {
-    world.tune(|tuning| tuning.known_level = level::FIRST);
+    const PREVIOUS: u32 = level::OLDEST_SERVED;
+    world.tune(|tuning| tuning.known_level = PREVIOUS);
     begin(world)?;
-    for (hub, level) in [(0, level::KNOWN), (1, level::KNOWN), (0, level::FIRST), (1, level::FIRST)] {
+    for (hub, level) in [(0, level::KNOWN), (1, level::KNOWN), (0, PREVIOUS), (1, PREVIOUS)] {
         comes_back_as(world, hub, level)?;
     }
     for hub in 0..world.hubs.len() {
         world.run_until("nothing newer is used", secs(1), |world| match world.ledger.settings() {
-            (level::FIRST, _) => Ok(()),
+            (PREVIOUS, _) => Ok(()),
             (level, _) => Err(format!("the group uses level {level}, and not all hubs know it")),
         })?;
         world.tune(|tuning| tuning.retained_records = 500_000 + hub as u64);
         comes_back_as(world, hub, level::KNOWN)?;
     }
     world.run_until("the group is of the new version", secs(20), |world| match world.ledger.settings() {
-        (level::KNOWN, 500_000..=500_009) => Ok(()),
+        (level::KNOWN, records) if !(500_000..=500_009).contains(&records) => Ok(()),
         settings => Err(format!("level and records are {settings:?}")),
     })?;
+    world.settle()
+}
+
+/// A new hub among those of release 0.4.0 changes nothing. Once all have stopped, two new ones raise the level without the third.
+pub(super) fn stopped_upgrade(world: &mut World) -> Result<(), Failure> {
+    const OLD: u32 = level::RELEASE_0_4;
+    let is_at = |wanted: u32| {
+        move |world: &mut World| match world.ledger.settings() {
+            (level, _) if level == wanted => Ok(()),
+            (level, _) => Err(format!("the group uses level {level}")),
+        }
+    };
+    let joined = |world: &World| (0..world.peers.len()).filter_map(|peer| world.peer_id(peer)).count();
+    world.tune(|tuning| tuning.known_level = OLD);
+    world.run_until("the old level", secs(20), is_at(OLD))?;
+
+    comes_back_as(world, 0, level::KNOWN)?;
+    world.run_until("still the old level", secs(1), is_at(OLD))?;
+    if joined(world) > 0 {
+        return Err(Failure("a peer has passed the closed gate".into()));
+    }
+
+    for (hub, down) in [(0, secs(4)), (1, secs(4)), (2, secs(20))] {
+        world.stop_hub(hub, down);
+    }
+    world.run_until("the new level", secs(19), is_at(level::KNOWN))?;
+    world.run_for(secs(20))?;
+    world.run_until("all peers", secs(120), |world| {
+        (joined(world) == world.peers.len()).then_some(()).ok_or("one has not joined".into())
+    })?;
+    begin(world)?;
     world.settle()
 }
 

@@ -233,7 +233,7 @@ pub const SCENARIOS: &[Scenario] = &[
         .in_a(drafts::one_forum),
     Scenario::new(
         "upgrade-with-open-tasks",
-        "hubs begin to draft while tasks of the last release are open",
+        "hubs are upgraded and begin to draft while tasks are open",
         drafts::upgrade_with_open_tasks,
     )
     .in_a(drafts::one_forum),
@@ -341,12 +341,8 @@ pub const SCENARIOS: &[Scenario] = &[
         rotation::rotation,
     )
     .in_a(private::shape),
-    Scenario::new(
-        "private-upgrade",
-        "after an upgrade, volunteers lose the private texts that they had",
-        private::upgrade,
-    )
-    .in_a(private::shape),
+    Scenario::new("stopped-upgrade", "an old cluster stops, and starts as a new one", hubs::stopped_upgrade)
+        .in_a(drafts::one_forum),
     Scenario::new("narrated", "one failover and one migration, told in sentences", narrated::narrated)
         .in_a(narrated::shape),
     Scenario::new(

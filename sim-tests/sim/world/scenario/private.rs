@@ -1,11 +1,9 @@
 //! Private messages reach volunteers only encrypted. `world/leaks.rs` has the rule.
 
-use std::time::Duration;
-
 use loop_raft_store::machine::level;
 use rand::seq::IndexedRandom;
 
-use super::{begin, hubs::comes_back_as, lost_hubs::until, mixed::strikes, secs, strike};
+use super::{begin, lost_hubs::until, mixed::strikes, secs, strike};
 use crate::world::{
     Failure, Pace, Shape, World,
     faults::{self, Kind},
@@ -17,10 +15,6 @@ use crate::world::{
 const TRUSTED: usize = 2;
 const LIAR: usize = TRUSTED + 1;
 const HONEST: usize = TRUSTED + 2;
-/// How long old private messages may stay in the files of connected volunteers.
-///
-/// If a fault interrupts the encryption, its rest needs a second scrub, which the leader begins ten minutes after the first.
-const SCRUBBED_WITHIN: Duration = Duration::from_secs(600 + 180);
 
 pub(super) fn shape(_seed: u64) -> Shape {
     Shape { hubs: 3, peers: HONEST + 1, forums: 1, visitors: 1, pace: Pace::FINE }
@@ -76,32 +70,4 @@ fn end_a_confinement(world: &mut World) -> Result<(), Failure> {
         }
         Err(format!("{held:?}"))
     })
-}
-
-/// Volunteers have private messages from before the upgrade. They lose them amid faults, and are never sent them again.
-pub(super) fn upgrade(world: &mut World) -> Result<(), Failure> {
-    let is_stored = |world: &World| (0..world.peers.len()).any(|peer| world.stores_private_text(peer));
-    world.tune(|tuning| tuning.known_level = level::ENCRYPTION - 1);
-    begin(world)?;
-    until(world, "the last release's level", |world| world.ledger.is_drafting())?;
-    world.add_whisperers(2);
-    until(world, "a volunteer has a private text", is_stored)?;
-
-    for hub in 0..world.hubs.len() {
-        comes_back_as(world, hub, level::KNOWN)?;
-    }
-    for kind in [Kind::CrashLeader, Kind::CrashPrimary, Kind::MoveForum] {
-        strike(world, kind, (500, 3000), (100, 2000))?;
-    }
-    let deadline = world.elapsed() + SCRUBBED_WITHIN;
-    while is_stored(world) {
-        if world.elapsed() > deadline {
-            return Err(Failure("old private messages are encrypted: a volunteer still stores one".into()));
-        }
-        world.run_for(secs(1))?;
-    }
-
-    world.newcomer();
-    world.forbid_leaks_to(0..);
-    strikes(world, &[Kind::MoveForum, Kind::CrashPeer, Kind::CrashAllHubs], 5)
 }

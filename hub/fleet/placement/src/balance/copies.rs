@@ -1,6 +1,6 @@
 //! Copies that are there: the last one is doubled first, replaced ones are taken back or let go, new ones are tried.
 
-use loop_proto::breakage::{self, Breakage};
+use loop_proto::breakage::Bug;
 use loop_raft_store::machine::{Donor, Forum, HubState};
 
 use super::{
@@ -29,7 +29,7 @@ impl Planner<'_> {
     /// Replaced copies serve again where too few others do: nothing has to be copied for it. Outdated ones are brought up to date. A
     /// complete donor takes the place of all that serve.
     pub(super) fn take_back(&mut self) {
-        if breakage::is_on(Breakage::NotReinstated) {
+        if Bug::NotReinstated.is_on() {
             return;
         }
         for at in 0..self.view.forums.len() {
@@ -95,7 +95,7 @@ impl Planner<'_> {
                 continue;
             }
             any |= !forum.joining.is_empty();
-            if forum.planned || !forum.joining.is_empty() || breakage::is_on(Breakage::LastCopyWaits) {
+            if forum.planned || !forum.joining.is_empty() || Bug::LastCopyWaits.is_on() {
                 continue;
             }
             if forum.live.is_empty() {
@@ -133,7 +133,7 @@ impl Planner<'_> {
     pub(super) fn let_go_of_replaced(&mut self) {
         for at in 0..self.view.forums.len() {
             let forum = &self.view.forums[at];
-            let early = breakage::is_on(Breakage::ReplacedLetGoEarly);
+            let early = Bug::ReplacedLetGoEarly.is_on();
             let due = forum.draining.iter().filter(|draining| draining.donor.is_none()).find(|draining| {
                 // However much its peer can be counted on, an outdated one is worth less than any of these.
                 let others = match draining.is_outdated {

@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use loop_proto::breakage::{self, Breakage};
+use loop_proto::breakage::Bug;
 use loop_raft_store::machine::{Forum, Replica};
 
 use super::{
@@ -86,7 +86,7 @@ impl Planner<'_> {
         let is_firm = |other: &usize| view.peers[*other].proven && view.peers[*other].stays;
         let keepers: Vec<usize> =
             forum.live.iter().copied().filter(|other| *other != peer).filter(is_firm).collect();
-        if breakage::is_on(Breakage::EvictedTooEarly) && !keepers.is_empty() {
+        if Bug::EvictedTooEarly.is_on() && !keepers.is_empty() {
             return Some(Exit::Remove(1));
         }
         // A volunteer's copy may also move where the forum has never had different owners.

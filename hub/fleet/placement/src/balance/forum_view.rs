@@ -1,7 +1,7 @@
 //! One forum as a plan works on it: its copies by their peers' positions, what is under way taken as done.
 
 use loop_proto::{
-    breakage::{self, Breakage},
+    breakage::Bug,
     ids::{ForumEpoch, ForumId, PeerId, TaskId},
 };
 use loop_raft_store::machine::{Donor, Forum, HubState, JoinStage, Replica, ReplicaState};
@@ -131,7 +131,7 @@ pub(super) fn forum_view(
         draining: Vec::new(),
         wanted: wanted.of(state, forum),
         is_private: forum.is_private(),
-        is_confined: state.is_confined(forum) && !breakage::is_on(Breakage::ConfinementIgnored),
+        is_confined: state.is_confined(forum) && !Bug::ConfinementIgnored.is_on(),
         is_withheld: state.is_withheld_until_encrypted(forum),
         rate: load.forums.get(&forum.id).copied().unwrap_or_default(),
         hot: load.hot.contains(&forum.id),

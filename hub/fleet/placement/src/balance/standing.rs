@@ -1,6 +1,6 @@
 //! How much a peer can be counted on, from how it has come and gone. Pure.
 
-use loop_proto::breakage::{self, Breakage};
+use loop_proto::breakage::Bug;
 use loop_proto::ids::HubTime;
 use loop_raft_store::machine::Peer;
 
@@ -57,7 +57,7 @@ impl Patience {
 
     /// Whether a peer's copies count: it has been there for long enough, and for most of the time, and is no stranger.
     pub fn is_proven(&self, peer: &Peer) -> bool {
-        breakage::is_on(Breakage::NewcomerCounts)
+        Bug::NewcomerCounts.is_on()
             // Probation finds out whether a machine stays, and a hub's does.
             || peer.anchor_of.is_some()
             || peer.attendance.present_ms(self.now) >= self.probation_now_ms()

@@ -42,11 +42,7 @@ use std::{
     time::Duration,
 };
 
-use loop_proto::{
-    breakage::{self, Breakage},
-    ids::ForumId,
-    v1,
-};
+use loop_proto::{breakage::Bug, ids::ForumId, v1};
 use parking_lot::Mutex;
 use rusqlite::Connection;
 use tokio::sync::watch;
@@ -388,7 +384,7 @@ impl Store {
             if !awaits(connection, forum, invitation)? {
                 return Ok(None);
             }
-            let drops = breakage::is_on(Breakage::StagedFactsDropped);
+            let drops = Bug::StagedFactsDropped.is_on();
             let staged = changes.iter().filter(|_| !drops);
             staged.into_iter().try_for_each(|change| rows::write(connection, change))?;
             let more = joining::has_staged_after(connection, (forum, invitation), through)?;

@@ -13,7 +13,7 @@ use std::{
     time::Duration,
 };
 
-use loop_proto::breakage::{self, Breakage};
+use loop_proto::breakage::Bug;
 use parking_lot::{Condvar, Mutex};
 use rusqlite::{Connection, TransactionBehavior};
 use tokio::sync::watch;
@@ -120,10 +120,10 @@ impl Writer {
     /// Queues a batch.
     pub fn write(&self, mut changes: Vec<Change>, through: u64) -> Result<(), BackendError> {
         self.check()?;
-        if breakage::is_on(Breakage::CursorBeforeData) {
+        if Bug::CursorBeforeData.is_on() {
             self.write_beside(&[], through)?;
         }
-        if breakage::is_on(Breakage::FactsWithoutCursor) {
+        if Bug::FactsWithoutCursor.is_on() {
             self.write_beside(&std::mem::take(&mut changes), 0)?;
         }
         self.shared.queued_through.fetch_max(through, Ordering::Relaxed);
