@@ -12,7 +12,6 @@ pub mod identity;
 pub mod image;
 pub mod io;
 pub mod limits;
-pub mod message_keys;
 pub mod php_place;
 pub mod quiet_hours;
 mod run;
@@ -21,16 +20,15 @@ mod serve;
 pub mod standing;
 mod traffic;
 mod web_folder;
-pub mod zone;
 
 pub mod backend;
 pub mod replica;
-pub mod saved_forums;
 mod session;
 pub mod signing_key;
 
 pub use doctor::examine;
 pub use error::PeerError;
+pub use loop_peer_store::{message_keys, saved_forums, zone};
 pub use run::run;
 pub use serve::{serve, serve_anchor};
 pub use session::set_archive_aside;

@@ -1,6 +1,7 @@
 //! Words by which others know what this peer has said, in its log or as it ends: the console of the virtual machine shows it to the
 //! volunteer. Whatever says one of these has it from here.
 
+pub use loop_peer_store::DISK_FULL;
 pub use loop_proto::words::OF_JOIN_CODE;
 
 /// Stands before why it has ended.
@@ -21,8 +22,6 @@ pub const NOT_JOINED: &str = "cannot join";
 pub const NO_STREAM: &str = "no work stream";
 /// No hub is there.
 pub const NO_CONNECTION: &str = "no connection";
-/// It can keep nothing more.
-pub const DISK_FULL: &str = "the disk is full";
 /// Its database is gone, and the rows that it still has open cannot be saved. It begins with one of the [`TROUBLES`].
 pub(crate) const NO_DATABASE: &str = "no connection, because the database is gone from the data folder: make that folder writable, and give it room";
 /// It has used its monthly traffic.

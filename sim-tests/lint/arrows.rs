@@ -244,6 +244,13 @@ fn a_peer_carries_no_part_of_a_hub() {
 }
 
 #[test]
+fn hubctl_needs_only_the_store_of_a_peer() {
+    let text = tree(&["-p", "loop-hubctl", "-e", "normal"]);
+    assert!(text.lines().any(|line| line.starts_with("loop-peer-store ")));
+    assert!(!text.lines().any(|line| line.starts_with("loop-peer ")));
+}
+
+#[test]
 fn what_ships_has_no_switch_for_bugs() {
     for package in packages() {
         let name = text(&package["name"]);

@@ -2,7 +2,7 @@
 
 use std::io;
 
-use loop_peer::backend::BackendError;
+use loop_peer_store::BackendError;
 use loop_proto::content::ContentHash;
 
 /// One reason.

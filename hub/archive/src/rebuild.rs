@@ -11,7 +11,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use loop_peer::backend::embedded::Rebuild;
+use loop_peer_store::embedded::Rebuild;
 use loop_proto::{content::ContentHash, ids::ForumId, v1};
 use loop_raft_store::machine::{Event, HubState, Salvaged, snapshot};
 use prost::Message;

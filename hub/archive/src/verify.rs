@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, path::Path};
 
 use loop_atomjump::encryption::decrypt;
-use loop_peer::backend::embedded::Salvage;
+use loop_peer_store::embedded::Salvage;
 use loop_proto::{ids::ForumId, v1::fact::Kind};
 use loop_raft_store::machine::{EditedTexts, HubState, KnownMessages, Salvaged};
 
@@ -75,7 +75,7 @@ pub fn verify(state: &HubState, salvaged: &Salvaged, anchor: &Path) -> Result<Ve
 
 #[cfg(test)]
 mod tests {
-    use loop_peer::backend::embedded::Rebuild;
+    use loop_peer_store::embedded::Rebuild;
     use loop_proto::v1::{self, command::Body, outcome};
     use loop_raft_store::machine::{Bounds, apply_command, level};
 

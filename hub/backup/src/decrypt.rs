@@ -4,7 +4,7 @@ use std::path::Path;
 
 use bytes::Bytes;
 use loop_admin::{Admin, AdminError};
-use loop_peer::message_keys;
+use loop_peer_store::message_keys;
 use loop_proto::v1;
 use serde::Serialize;
 

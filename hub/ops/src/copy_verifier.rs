@@ -9,7 +9,7 @@ use bytes::{Buf, Bytes};
 use futures::{StreamExt, TryStreamExt, stream};
 use loop_atomjump::encryption::{MessageKey, decrypt};
 use loop_hub_fleet::{integrity::count_wrong, transfer::CopyStream};
-use loop_peer::backend::embedded::read_checkpoint;
+use loop_peer_store::embedded::read_checkpoint;
 use loop_proto::{
     digest::Digester,
     ids::{ForumKey, PeerId},

@@ -9,10 +9,7 @@ use std::{
 };
 
 use anyhow::{Context, Result, bail};
-use loop_raft_store::{
-    log_store::{Engine, LogError, LogStoreConfig, salvage},
-    raft_types::Entry,
-};
+use loop_raft_store::log_store::{Engine, LogError, LogStoreConfig, salvage};
 
 use crate::{
     advice::{OTHER_ENGINE, cause},

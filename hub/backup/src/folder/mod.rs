@@ -15,7 +15,7 @@ use std::{
 use data_encoding::HEXLOWER;
 use loop_admin::AdminError;
 use loop_net::paths;
-use loop_peer::message_keys;
+use loop_peer_store::message_keys;
 use loop_proto::{import_file::PEOPLE, v1};
 use prost::Message;
 use serde::{Deserialize, Serialize};

@@ -4,7 +4,7 @@
 use std::{collections::BTreeSet, io, path::Path};
 
 use data_encoding::HEXLOWER;
-use loop_peer::backend::embedded::set_checkpoint_lock;
+use loop_peer_store::embedded::set_checkpoint_lock;
 use loop_proto::v1;
 
 use crate::folder::Kept;

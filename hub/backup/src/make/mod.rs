@@ -24,7 +24,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use loop_admin::{Admin, AdminError, CopyForm};
 use loop_atomjump::encryption::MessageKey;
 use loop_net::private_file;
-use loop_peer::{backend::embedded::decrypt_checkpoint_file, message_keys};
+use loop_peer_store::{embedded::decrypt_checkpoint_file, message_keys};
 use loop_proto::{import_file::PEOPLE, v1};
 use prost::Message;
 use sha2::{Digest, Sha256};

@@ -7,8 +7,8 @@ use std::{
 };
 
 use loop_admin::AdminError;
-use loop_peer::backend::{
-    self, Backend,
+use loop_peer_store::{
+    Backend,
     embedded::{EmbeddedBackend, EmbeddedConfig, ImportOptions, LeftOut, People, WatchImport},
 };
 use loop_proto::ids::ForumId;
@@ -88,7 +88,7 @@ struct Percent {
 }
 
 impl WatchImport for Percent {
-    fn progress(&self, progress: backend::Progress) {
+    fn progress(&self, progress: loop_peer_store::Progress) {
         let percent = progress.bytes_done * 100 / progress.bytes_total.max(1);
         self.counter.add(percent.saturating_sub(self.shown.fetch_max(percent, Ordering::Relaxed)));
     }

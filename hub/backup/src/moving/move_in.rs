@@ -15,7 +15,7 @@ use std::{
 use bytes::Bytes;
 use loop_admin::{Admin, AdminError};
 use loop_net::private_file;
-use loop_peer::backend::embedded::ImportOptions;
+use loop_peer_store::embedded::ImportOptions;
 use loop_proto::v1::import_part::Kind as Part;
 use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;

@@ -15,8 +15,8 @@ use data_encoding::HEXLOWER;
 use loop_admin::{Admin, AdminError};
 use loop_atomjump::options::atomjumps_hash;
 use loop_net::{io::Io, private_file};
-use loop_peer::{
-    backend::embedded::{export_rows, read_checkpoint_with_users},
+use loop_peer_store::{
+    embedded::{export_rows, read_checkpoint_with_users},
     zone::Zone,
 };
 use loop_proto::{

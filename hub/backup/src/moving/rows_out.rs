@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use loop_atomjump::{import::is_shown, unreadable::is_ciphertext};
-use loop_peer::zone::Zone;
+use loop_peer_store::zone::Zone;
 use loop_proto::{
     uploads::UploadName,
     v1::{self, fact::Kind as Row},

@@ -16,7 +16,7 @@ use bytes::Bytes;
 use data_encoding::HEXLOWER;
 use loop_admin::{Admin, AdminError};
 use loop_atomjump::encryption::MessageKey;
-use loop_peer::message_keys;
+use loop_peer_store::message_keys;
 use loop_proto::v1;
 use tokio::time::Instant;
 

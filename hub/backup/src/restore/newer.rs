@@ -13,7 +13,7 @@ use std::{
 use bytes::Bytes;
 use loop_admin::AdminError;
 use loop_atomjump::encryption::MessageKey;
-use loop_peer::message_keys;
+use loop_peer_store::message_keys;
 use loop_proto::{
     import_file::{LOST_PASSWORD, PEOPLE},
     sites::Scope,

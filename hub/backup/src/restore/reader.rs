@@ -14,7 +14,7 @@ use bytes::Bytes;
 use data_encoding::HEXLOWER_PERMISSIVE;
 use loop_admin::AdminError;
 use loop_atomjump::{SUBSCRIPTIONS_MAX, import, unreadable::is_ciphertext};
-use loop_peer::backend::embedded::read_checkpoint_with_users;
+use loop_peer_store::embedded::read_checkpoint_with_users;
 use loop_proto::{
     ids::ForumKey,
     import_file::PEOPLE,

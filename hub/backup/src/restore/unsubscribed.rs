@@ -7,7 +7,7 @@ use std::{
 };
 
 use loop_atomjump::SUBSCRIPTIONS_MAX;
-use loop_peer::backend::embedded::read_checkpoint_with_users;
+use loop_peer_store::embedded::read_checkpoint_with_users;
 use loop_proto::v1::{self, fact::Kind as Row};
 
 use crate::folder::{Kept, hash_of, source::Source};

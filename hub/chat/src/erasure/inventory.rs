@@ -509,7 +509,6 @@ mod tests {
             PersonalData::Typing => vec!["typing"],
             PersonalData::User => vec!["user_id"],
             PersonalData::Rows => vec!["messages", "reactions", "subscribed"],
-            _ => panic!("{record:?} needs a row in the page, and a step in erasures and exports"),
         };
         let rows =
             include_str!("../../../../docs/privacy.md").lines().filter_map(|line| line.strip_prefix("| "));

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
-use loop_peer::{backend::embedded::TextEncoding, zone::Zone};
+use loop_peer_store::{embedded::TextEncoding, zone::Zone};
 
 #[derive(Clone, Debug, Args)]
 pub struct MoveInArgs {

@@ -11,8 +11,8 @@ use std::{
 use bytes::Bytes;
 use loop_admin::{Admin, AdminError};
 use loop_backup::{patiently, unreadable};
-use loop_peer::{
-    backend::embedded::read_checkpoint,
+use loop_peer_store::{
+    embedded::read_checkpoint,
     saved_forums::{Entry, Part, SavedForum},
 };
 use loop_proto::{

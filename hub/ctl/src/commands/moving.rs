@@ -9,7 +9,7 @@ use std::{
 
 use loop_admin::AdminError;
 use loop_backup::{ImageFiles, MoveIn, MoveOut, adopt_images, belong_to_an_import, unreadable};
-use loop_peer::backend::embedded::ImportOptions;
+use loop_peer_store::embedded::ImportOptions;
 use loop_proto::uploads::{UploadName, without_mount};
 
 use super::{environment::Run, folder::Found};

@@ -8,7 +8,7 @@ use std::{
 use futures::{StreamExt, stream};
 use loop_atomjump::encryption::MessageKey;
 use loop_hub_fleet::transfer::CopyStream;
-use loop_peer::backend::embedded::decrypt_checkpoint;
+use loop_peer_store::embedded::decrypt_checkpoint;
 use loop_proto::{
     import_file::{CORRECT_HEADER, DECRYPTS_HEADER, VERIFIED_HEADER, WITH_FORMER_KEYS},
     v1,

@@ -10,7 +10,7 @@ use std::{
 
 use futures::TryStreamExt;
 use loop_archive::Generation;
-use loop_peer::backend::embedded::read_directory;
+use loop_peer_store::embedded::read_directory;
 use loop_proto::{breakage::Bug, digest::Digester, ids::ForumId, v1};
 use loop_raft_store::machine::{HubState, snapshot};
 use tonic::Status;

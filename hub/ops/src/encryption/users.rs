@@ -6,7 +6,7 @@ use std::io;
 
 use futures::TryStreamExt;
 use loop_atomjump::anonymize;
-use loop_peer::backend::embedded::read_directory;
+use loop_peer_store::embedded::read_directory;
 use loop_proto::{
     digest::Digester,
     ids::PeerId,

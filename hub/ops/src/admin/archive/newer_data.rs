@@ -9,7 +9,7 @@ use std::{collections::BTreeMap, time::Duration};
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use loop_archive::{Cipher, Error};
-use loop_peer::saved_forums::{Entry, PART_BYTES, Part, SUMMARY_MESSAGES};
+use loop_peer_store::saved_forums::{Entry, PART_BYTES, Part, SUMMARY_MESSAGES};
 use loop_proto::{
     backoff::Backoff,
     ids::PeerId,
