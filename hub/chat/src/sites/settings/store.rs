@@ -37,7 +37,9 @@ pub(in super::super) async fn edit(
         }
         let version = std::mem::replace(&mut site.version, cx.new_version());
         site.settings = Some(after.rules);
-        site.support = Some(after.support);
+        if after.support != before.support {
+            site.support = Some(after.support);
+        }
         let event = cx.event(scope, action, &differences).filter(|_| !differences.is_empty());
         let entries = [Entry::of(scope, Value::Site(Box::new(site)))].into_iter().chain(event);
 
