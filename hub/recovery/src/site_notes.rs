@@ -335,7 +335,6 @@ pub async fn keep(log: &AgreedLog, dir: &Path, writing: &Arc<Mutex<()>>, stop: &
                 Err(error) => {
                     noted = None;
                     if logged.is_due(&error.to_string()) {
-                        // Operators' log filters know the line by this target.
                         tracing::warn!(%error, "cannot write the file `sites` or `message.key` in the anchor's folder, which a recovery needs");
                     }
                 }

@@ -422,6 +422,16 @@ fn a_name_that_was_on_its_way_logs_nobody_in_whose_session_is_over() {
 }
 
 #[test]
+fn a_forum_that_a_guest_has_opened_at_the_first_level_is_nobodys() {
+    let mut hubs = Hubs::at(level::FIRST);
+    let forum = hubs.open_forum(b"garden");
+    hubs.write("aaa", forum);
+    hubs.run(Body::RaiseLevel(v1::RaiseLevel { level: level::PREVIEW_1 }));
+    hubs.log_in("aaa", ANN, "hash-1", true).unwrap();
+    assert_eq!(hubs.owner(forum), None);
+}
+
+#[test]
 fn a_forums_password_holds_until_it_is_another_one_and_its_owner_needs_none() {
     let mut hubs = Hubs::new();
     let (own, open) = (hubs.open_forum(b"own"), hubs.open_forum(b"open"));
