@@ -126,7 +126,7 @@ pub struct World {
     /// Where copies are, by what is on disks.
     copies: Copies,
     forums: Vec<String>,
-    /// The forums of whisperers. The oracle does not know their messages, but their copies are compared with the log.
+    /// The forums of whisperers and hosts. The oracle does not know their messages, but their copies are compared with the log.
     private_forums: Arc<Mutex<Vec<String>>>,
     /// The peers that must get no private text.
     leaks_forbidden_to: Range<usize>,

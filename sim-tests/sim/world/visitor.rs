@@ -7,6 +7,7 @@ pub mod confidant;
 pub(super) mod contender;
 pub mod eraser;
 mod follower;
+mod host;
 pub mod inspector;
 pub mod keeper;
 pub mod photographer;

@@ -341,6 +341,12 @@ pub const SCENARIOS: &[Scenario] = &[
         rotation::rotation,
     )
     .in_a(private::shape),
+    Scenario::new(
+        "late-password",
+        "a forum gets a password, and volunteers lose the plain texts that they had",
+        private::late_password,
+    )
+    .in_a(private::shape),
     Scenario::new("stopped-upgrade", "an old cluster stops, and starts as a new one", hubs::stopped_upgrade)
         .in_a(drafts::one_forum),
     Scenario::new("narrated", "one failover and one migration, told in sentences", narrated::narrated)

@@ -1,5 +1,7 @@
 //! Private messages reach volunteers only encrypted. `world/leaks.rs` has the rule.
 
+use std::time::Duration;
+
 use loop_raft_store::machine::level;
 use rand::seq::IndexedRandom;
 
@@ -15,6 +17,10 @@ use crate::world::{
 const TRUSTED: usize = 2;
 const LIAR: usize = TRUSTED + 1;
 const HONEST: usize = TRUSTED + 2;
+/// Texts that have become private may stay this long in the files of connected volunteers.
+///
+/// If a fault interrupts the encryption, its rest needs a second scrub, which the leader begins ten minutes after the first.
+const SCRUBBED_WITHIN: Duration = Duration::from_secs(600 + 180);
 
 pub(super) fn shape(_seed: u64) -> Shape {
     Shape { hubs: 3, peers: HONEST + 1, forums: 1, visitors: 1, pace: Pace::FINE }
@@ -70,4 +76,28 @@ fn end_a_confinement(world: &mut World) -> Result<(), Failure> {
         }
         Err(format!("{held:?}"))
     })
+}
+
+/// Volunteers have the texts of a forum that then gets a password. They lose them amid faults, and are never sent them again.
+pub(super) fn late_password(world: &mut World) -> Result<(), Failure> {
+    let is_stored = |world: &World| (0..world.peers.len()).any(|peer| world.stores_private_text(peer));
+    begin(world)?;
+    let password_is_due = world.add_host();
+    until(world, "a volunteer has a plain text", is_stored)?;
+
+    password_is_due.notify_one();
+    for kind in [Kind::CrashLeader, Kind::CrashPrimary, Kind::MoveForum] {
+        strike(world, kind, (500, 3000), (100, 2000))?;
+    }
+    let deadline = world.elapsed() + SCRUBBED_WITHIN;
+    while is_stored(world) {
+        if world.elapsed() > deadline {
+            return Err(Failure("older messages are encrypted: a volunteer still stores one".into()));
+        }
+        world.run_for(secs(1))?;
+    }
+
+    world.newcomer();
+    world.forbid_leaks_to(0..);
+    strikes(world, &[Kind::MoveForum, Kind::CrashPeer, Kind::CrashAllHubs], 5)
 }
