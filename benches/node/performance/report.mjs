@@ -183,6 +183,29 @@ export function reportCluster({ cluster: { lists, posts, failoverMs } }) {
   };
 }
 
+/**
+ * @param {Results['distance']['distances'][number]} distance
+ * @param {number} writers
+ */
+function distanceTargets({ rttMs, atLeader, atFollower, rate, killedMs, frozenMs }, writers) {
+  const targets = [
+    target(`ms for a killed leader at ${rttMs} ms`, median(killedMs), '≤', 150 + 9 * rttMs),
+    target(`ms for a frozen leader at ${rttMs} ms`, median(frozenMs), '≤', 1000 + 10 * rttMs),
+  ];
+  const leaderMs = median(valuesOf(atLeader, 'post'));
+  const followerMs = median(valuesOf(atFollower, 'post'));
+  if (rttMs > 0) {
+    targets.push(target(`round trips for a post at the leader at ${rttMs} ms`, leaderMs / rttMs, '≤', 1.2));
+    targets.push(target(`round trips for a post at a follower at ${rttMs} ms`, followerMs / rttMs, '≤', 2.2));
+  }
+  // At shorter distances, the processors limit the rate. Two of three writers are at a follower.
+  if (rttMs >= 80) {
+    const unhinderedRate = (writers * 1000 * (1 / leaderMs + 2 / followerMs)) / 3;
+    targets.push(target(`posts a second ÷ what the latency allows at ${rttMs} ms`, rate / unhinderedRate, '≥', 0.5));
+  }
+  return targets;
+}
+
 /** @type {(results: Results) => Report} */
 export function reportDistance({ distance: { writers, distances } }) {
   const head = ['RTT', 'post at the leader / a follower', 'read', 'push', `${writers} writers, posts a second`, 'leader killed', 'leader frozen'];
@@ -192,10 +215,7 @@ export function reportDistance({ distance: { writers, distances } }) {
     ...['read', 'push'].map((figure) => typical([...atLeader, ...atFollower], figure)),
     ...[rate, median(killedMs), median(frozenMs)].map(rounded),
   ]);
-  const targets = distances.flatMap(({ rttMs, killedMs, frozenMs }) => [
-    target(`ms for a killed leader at ${rttMs} ms`, median(killedMs), '≤', 150 + 9 * rttMs),
-    target(`ms for a frozen leader at ${rttMs} ms`, median(frozenMs), '≤', 1000 + 10 * rttMs),
-  ]);
+  const targets = distances.flatMap((distance) => distanceTargets(distance, writers));
   return { tables: { distance: table(head, rows) }, figures: {}, targets };
 }
 
