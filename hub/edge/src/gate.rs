@@ -1,25 +1,18 @@
 //! Holds requests back until the hub may serve them.
 //!
 //! The *gate* is closed while the cluster's feature level is too low, and then opens for good. So no code behind it asks for an older
-//! level. Only probes, status and what hubs need to form a cluster pass a closed gate.
+//! level. Probes, status and what hubs need to form a cluster pass a closed gate. So does Socket.IO, whose open mode also works on hubs
+//! that never form a cluster.
 
 use std::{sync::Arc, time::Duration};
 
-use http::Request;
 use tokio::{sync::SetOnce, time::timeout};
 use tokio_util::sync::CancellationToken;
-use tonic::Status;
 
-use super::{
-    answer::{self, Answer},
-    programs,
-};
-use crate::gateway::CallError;
+use super::route;
 
 /// A request waits this long. That is enough for a new cluster to elect its first leader.
 const WAIT_MAX: Duration = Duration::from_secs(5);
-
-const CLOSED: &str = "this server has not finished its start or its upgrade: try again soon";
 
 /// Requests whose paths begin like this never wait.
 const ALWAYS_SERVED: [&str; 12] = [
@@ -81,7 +74,7 @@ impl Gate {
 
 /// Returns whether a request for this path waits at a closed gate.
 pub fn waits(path: &str) -> bool {
-    !ALWAYS_SERVED.iter().any(|start| path.starts_with(start))
+    !route::is_realtime(path) && !ALWAYS_SERVED.iter().any(|start| path.starts_with(start))
 }
 
 /// Returns the same for the operators' port, where the dashboard's page, its login and its status do not wait either.
@@ -90,26 +83,19 @@ pub fn operator_waits(path: &str) -> bool {
     is_call && waits(path) && !DASHBOARD_STATUS.contains(&path)
 }
 
-/// Returns the answer to a request that has waited in vain.
-pub fn refusal<B>(request: &Request<B>) -> Answer {
-    match programs::is_call(request) {
-        true => Status::unavailable(CLOSED).into_http::<tonic::body::Body>().map(Into::into),
-        false => answer::unserved(&CallError::NotNow(CLOSED)),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn only_probes_status_and_membership_pass_a_closed_gate() {
+    fn only_probes_status_membership_and_socket_io_pass_a_closed_gate() {
         for (path, expected) in [
             ("/readyz", [false, false]),
             ("/loop.p2p.v1.RaftService/Vote", [false, false]),
             ("/loop.p2p.v1.AdminService/Status", [false, false]),
             ("/loop.p2p.v1.AdminService/Import", [true, true]),
             ("/loop.p2p.v1.PeerService/Work", [true, true]),
+            ("/socket.io/", [false, false]),
             ("/search-chat.php", [true, false]),
             ("/api/summary", [true, false]),
             ("/api/hosting", [true, true]),

@@ -40,7 +40,7 @@ use super::{
     mount::Mount,
     operators::Operators,
     programs::{self, ForumRpc, accept_forum_key},
-    server::{limits, protocol},
+    server::{limits, protocol, refusal_at_gate},
 };
 
 /// Calls at once on one connection of a peer: those of its streams, and some that end.
@@ -141,7 +141,7 @@ impl Port {
             Box::pin(async move {
                 match gate.opens_soon(&down).await {
                     true => service(request).await,
-                    false => gate::refusal(&request).map(Body::new),
+                    false => refusal_at_gate(&request).map(Body::new),
                 }
             })
         })

@@ -16,6 +16,7 @@ use loop_net::{
 };
 use loop_proto::overload::Resource;
 use tokio_util::sync::CancellationToken;
+use tonic::Status;
 
 use super::{
     answer::{self, Answer},
@@ -23,9 +24,10 @@ use super::{
     environment::Environment,
     gate::{self, Gate},
     mount::Mounts,
+    programs,
     service::Edge,
 };
-use crate::gateway::Gateway;
+use crate::gateway::{CallError, Gateway};
 
 /// Room for a URL at its limit and the headers beside it.
 const HEAD_BYTES_MAX: usize = 72 * 1024;
@@ -90,9 +92,18 @@ impl Door {
     async fn answer(&self, request: Request<Incoming>) -> Answer {
         let must_wait = !self.gate.is_open() && gate::waits(request.uri().path());
         if must_wait && !self.gate.opens_soon(&self.down).await {
-            return answer::dated(gate::refusal(&request), self.env.unix_seconds());
+            return answer::dated(refusal_at_gate(&request), self.env.unix_seconds());
         }
         self.edge.answer(request).await
+    }
+}
+
+/// Returns the answer to a request that has waited at the gate in vain.
+pub(crate) fn refusal_at_gate<B>(request: &Request<B>) -> Answer {
+    const CLOSED: &str = "this server has not finished its start or its upgrade: try again soon";
+    match programs::is_call(request) {
+        true => Status::unavailable(CLOSED).into_http::<tonic::body::Body>().map(Into::into),
+        false => answer::unserved(&CallError::NotNow(CLOSED)),
     }
 }
 

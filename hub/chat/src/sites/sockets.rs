@@ -66,6 +66,10 @@ impl Rules {
         from: IpAddr,
     ) -> Result<(u32, String), Refusal> {
         let log = &self.sites.0.log;
+        // Socket.IO passes the hub's gate, because its open mode needs no cluster. A site does.
+        if !log.has_served_level() {
+            return Err(Refusal::unavailable("this server has not finished its start or its upgrade"));
+        }
         let (deadline, (request, visitor)) = (log.deadline(SIGN_ON_WITHIN), self.sign_in(site, token, from));
         // Only the address pays, because each attempt has another session.
         let payer = SiteVisitor { session_id: String::new(), ..visitor.clone() };
