@@ -34,6 +34,7 @@ async fn ctl(hub: &LoneHub, line: &str) -> (u8, String) {
 struct Keeper {
     files: Mutex<BTreeMap<Bytes, Vec<u8>>>,
     asked: AtomicUsize,
+    sent_bytes: AtomicUsize,
 }
 
 impl Keeper {
@@ -58,8 +59,9 @@ impl Keeper {
             Kind::Content(part) => {
                 let file = files.get(&part.sha256).cloned().map(changed).unwrap_or_default();
                 let offset = (part.offset as usize).min(file.len());
-                let content = file[offset..(offset + part.length as usize).min(file.len())].to_vec().into();
-                v1::RowsReply { content, ..Default::default() }
+                let piece = &file[offset..(offset + part.length as usize).min(file.len())];
+                self.sent_bytes.fetch_add(piece.len(), Ordering::Relaxed);
+                v1::RowsReply { content: piece.to_vec().into(), ..Default::default() }
             }
             _ => v1::RowsReply { refused: true, ..Default::default() },
         }
@@ -287,6 +289,6 @@ async fn many_browsers_wait_for_one_fetch_and_random_paths_cost_peers_nothing() 
     assert_eq!(keeper.asked(), before, "no message for what is not published");
     let all = join_all((0..20).map(|_| hub.get("/large.txt"))).await;
     assert!(all.iter().all(|(status, body)| *status == 200 && *body == large));
-    assert_eq!(keeper.asked() - before, PIECES, "each piece once");
+    assert_eq!(keeper.sent_bytes.load(Ordering::Relaxed), large.len(), "the file is fetched once");
     hub.stop().await;
 }

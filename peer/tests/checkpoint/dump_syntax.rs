@@ -149,7 +149,7 @@ fn double_encoded_text_is_reported_and_repaired_on_request() {
         ("latin1", garble(&dump()).into_bytes()),
         ("latin1 twice", garble(&garble(&dump())).into_bytes()),
         ("only some rows", changed(MESSAGES, &garble(MESSAGES)).into_bytes()),
-        ("PowerShell", utf16(&console, u16::to_le_bytes)),
+        ("PowerShell", utf16(&format!("\u{feff}{console}"), u16::to_le_bytes)),
     ] {
         let unrepaired = Import::of_bytes(&bytes, &[]);
         assert!(unrepaired.stderr.contains("--repair-text"), "{case}: {}", unrepaired.stderr);

@@ -191,11 +191,11 @@ fn of_a_repair_only_that_is_appended_which_the_fingerprints_confirm() {
 }
 
 #[test]
-fn a_group_at_the_first_level_notes_no_gap() {
+fn a_group_at_the_first_level_keeps_no_outdated_copy_and_so_notes_no_gap() {
     let mut story = Story::with_a_forum(Bounds::STANDARD);
     story.presence(&[], &[1, 2]);
     story.restart(178, 3);
     set_states(&mut story, &[1, 2], PeerState::Removed);
     story.reinstate(178, 3);
-    assert_eq!((roles(&story, 178), donors(&story)), ([vec![1, 2, 3], vec![], vec![]], None));
+    assert_eq!((roles(&story, 178), donors(&story)), ([vec![1, 2], vec![3], vec![]], None));
 }

@@ -79,6 +79,9 @@ def record(programs: Path, work: Path, out: Path) -> None:
 def check(programs: Path, release: Path, work: Path) -> None:
     data = unpack(release / "device.tar.xz", work / "device")
     recorded = json.loads((data / "contents.json").read_text())
+    for entry in recorded["seen"]["said"]:
+        # This flag of the page was about colleagues with devices from before 0.3.0, which are not served.
+        entry.pop("missed", None)
     with running(programs, data) as page:
         found = page.describe(recorded["paper"], recorded["room"])
     require(includes(found, recorded["seen"]), f"the device had {recorded['seen']}, and has {found}")

@@ -237,7 +237,7 @@ impl Calls {
             (grant.forum(), Walk::down(&self.windows, grant, floor).for_client(from, deadline));
 
         // Nothing needs to be seen that a trusted peer leaves out, and its index is much faster.
-        let trusted = self.windows.indexed(self.log.read(|state| trusted_for_search(state, forum)));
+        let trusted = self.windows.connected(self.log.read(|state| trusted_for_search(state, forum)));
         if !trusted.is_empty() {
             let mut encrypted =
                 self.find_encrypted(search, (grant, floor), Some(trusted.clone()), (from, deadline)).await;

@@ -167,7 +167,7 @@ impl Search<'_> {
 
     async fn matches_of(&self, grant: Grant, from: IpAddr) -> Matches {
         let windows = &self.cx.calls.windows;
-        let trusted = windows.indexed(self.cx.read(|state| trusted_for_search(state, grant.forum())));
+        let trusted = windows.connected(self.cx.read(|state| trusted_for_search(state, grant.forum())));
         let encrypted_rows = Sought::encrypted_rows();
         let mut sources = Vec::new();
         if trusted.is_empty() {

@@ -99,7 +99,7 @@ impl Windows {
         let serving =
             |state: &HubState| state.forum(forum).into_iter().flat_map(Forum::serving).collect::<Vec<_>>();
         slot.is_some_and(|slot| slot.read(|window| window.knows_name(name)) == Some(true))
-            || !self.indexed(self.cache.state.read(serving)).is_empty()
+            || !self.connected(self.cache.state.read(serving)).is_empty()
     }
 
     /// Loads the older holders of one name into a window that is there. It goes on after the deadline, for the next write.

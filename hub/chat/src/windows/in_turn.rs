@@ -55,7 +55,8 @@ async fn who_reads_many_forums_in_turn_is_shown_what_the_hub_has_and_no_peer_is_
         let Some(Kind::Forum(rows)) = &request.kind else { return None };
         let messages = (1..=rows.limit).rev().map(|id| message(rows.forum_id, id)).collect();
         let forum = Some(v1::ForumStored { id: rows.forum_id, ..Default::default() });
-        Some(v1::RowsReply { as_of: request.fence, forum, messages, ..Default::default() })
+        let has_all_names = rows.all_holders;
+        Some(v1::RowsReply { as_of: request.fence, forum, messages, has_all_names, ..Default::default() })
     });
     let open = |key: u8| {
         let key = vec![key; 16].into();
@@ -88,7 +89,8 @@ fn long_forum(
         let ids = (1..=newest).rev().take(rows.limit as usize);
         let messages = ids.map(|id| message(rows.forum_id, id)).collect();
         let forum = Some(v1::ForumStored { id: rows.forum_id, ..Default::default() });
-        Some(v1::RowsReply { as_of: request.fence, forum, messages, ..Default::default() })
+        let has_all_names = rows.all_holders;
+        Some(v1::RowsReply { as_of: request.fence, forum, messages, has_all_names, ..Default::default() })
     }
 }
 

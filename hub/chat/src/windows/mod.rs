@@ -307,7 +307,7 @@ impl Windows {
     }
 
     /// Those of these peers that are connected.
-    pub(crate) fn indexed(&self, peers: Vec<PeerId>) -> Vec<PeerId> {
+    pub(crate) fn connected(&self, peers: Vec<PeerId>) -> Vec<PeerId> {
         self.rows.connected(peers)
     }
 
