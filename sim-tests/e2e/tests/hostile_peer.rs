@@ -8,7 +8,7 @@ use loop_sim_tests::{
     hostile::{
         Attacked, Attempt, BREACHES, Event, HostilePeer, INVITATIONS, REFUSED, ROWS_REFUSED, RowLie, Stage,
     },
-    hubctl::done,
+    hubctl::{done, set_drafting},
     resources::resident_bytes,
     stories::tell,
 };
@@ -146,6 +146,8 @@ const OUT_OF_TIME: [(Attempt, &[&str]); 4] = [
 
 /// They are refused and counted, and nobody is blamed.
 async fn out_of_time(stage: &mut Stage, all: &mut Vec<Attacked>) -> Result<()> {
+    // Peers get no task for a write that a hub has drafted.
+    set_drafting(&stage.system, false).await;
     for (attempt, codes) in OUT_OF_TIME {
         println!("{attempt}");
         let (refused, breaches) = (stage.count(REFUSED).await?, stage.count(BREACHES).await?);
@@ -161,6 +163,7 @@ async fn out_of_time(stage: &mut Stage, all: &mut Vec<Attacked>) -> Result<()> {
         stage.assert_all_shown(&attacked).await.with_context(|| attempt.name())?;
         all.push(attacked);
     }
+    set_drafting(&stage.system, true).await;
     Ok(())
 }
 
