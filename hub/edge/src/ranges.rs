@@ -1,11 +1,12 @@
 //! Parts of files: players ask for them to begin anywhere, and whoever goes on with a download that was broken off.
 
-use std::ops::Range;
+use std::{num::NonZeroUsize, ops::Range};
 
 use http::{
     HeaderMap, HeaderValue, StatusCode,
     header::{IF_RANGE, RANGE},
 };
+use http_range_header::{RangeUnsatisfiableError, parse_range_header_with_max_ranges};
 
 /// What a request asks for of a file that it does not have yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -52,12 +53,11 @@ impl Wanted {
 
 /// One part. Whoever asks for several at once, or in another way, gets the whole file.
 fn part(range: &str, size: u64) -> Option<Range<u64>> {
-    let (from, to) = range.strip_prefix("bytes=")?.split_once('-')?;
-    match (from.parse::<u64>(), to.parse::<u64>()) {
-        (Ok(from), Ok(to)) if from <= to => Some(from..size.min(to.saturating_add(1))),
-        (Ok(from), Err(_)) if to.is_empty() => Some(from..size),
-        (Err(_), Ok(last)) if from.is_empty() => Some(size.saturating_sub(last)..size),
-        _ => None,
+    let asked = parse_range_header_with_max_ranges(range, NonZeroUsize::MIN);
+    match asked.and_then(|asked| asked.validate(size)) {
+        Ok(parts) => parts.first().map(|part| *part.start()..*part.end() + 1),
+        Err(RangeUnsatisfiableError::Unsatisfiable) => Some(0..0),
+        Err(_) => None,
     }
 }
 

@@ -4,12 +4,12 @@ use std::{net::SocketAddr, path::Path, time::Duration};
 
 use anyhow::{Context, Result, bail};
 use data_encoding::HEXLOWER;
+use http::{Request, header::HOST};
 use loop_backup::Backup;
 use loop_hub_consensus::config::ConsensusConfig;
-use loop_net::io::Io;
+use loop_net::{io::Io, web_server::WebServer};
 use metrics_exporter_prometheus::PrometheusBuilder;
 use tokio::{
-    io::{AsyncReadExt, AsyncWriteExt},
     runtime::Builder,
     time::{sleep, timeout},
 };
@@ -92,11 +92,11 @@ async fn new_server(
 
 async fn wait_until_ready(io: &Io, ops: SocketAddr) {
     let ask = async || {
-        let mut connection = io.dial(ops.to_string()).await.ok()?;
-        let mut status = [0; 12];
-        connection.write_all(b"GET /readyz HTTP/1.1\r\nhost: localhost\r\n\r\n").await.ok()?;
-        connection.read_exact(&mut status).await.ok()?;
-        status.ends_with(b"200").then_some(())
+        let connection = io.dial(ops.to_string()).await.ok()?;
+        let mut server = WebServer::over(connection).await.ok()?;
+        let request = Request::get("/readyz").header(HOST, "localhost").body(String::new()).ok()?;
+        let response = server.ask(request).await.ok()?;
+        response.status().is_success().then_some(())
     };
     while ask().await.is_none() {
         sleep(READY_EVERY).await;

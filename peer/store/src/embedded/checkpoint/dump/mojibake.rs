@@ -1,14 +1,10 @@
 //! Detects and repairs UTF-8 that was read in a one-byte encoding and then encoded again, such as `JÃ¼rgen`.
 
 use encoding_rs::WINDOWS_1252;
-
-/// The characters 128 to 255 of the console code pages 437 and 850, in which PowerShell reads a program's output.
-const CONSOLE_PAGES: [&str; 2] = [
-    "ÇüéâäàåçêëèïîìÄÅÉæÆôöòûùÿÖÜ¢£¥₧ƒáíóúñÑªº¿⌐¬½¼¡«»░▒▓│┤╡╢╖╕╣║╗╝╜╛┐\
-     └┴┬├─┼╞╟╚╔╩╦╠═╬╧╨╤╥╙╘╒╓╫╪┘┌█▄▌▐▀αßΓπΣσµτΦΘΩδ∞φε∩≡±≥≤⌠⌡÷≈°∙·√ⁿ²■\u{a0}",
-    "ÇüéâäàåçêëèïîìÄÅÉæÆôöòûùÿÖÜø£Ø×ƒáíóúñÑªº¿®¬½¼¡«»░▒▓│┤ÁÂÀ©╣║╗╝¢¥┐\
-     └┴┬├─┼ãÃ╚╔╩╦╠═╬¤ðÐÊËÈıÍÎÏ┘┌█▄¦Ì▀ÓßÔÒõÕµþÞÚÛÙýÝ¯´\u{ad}±‗¾¶§÷¸°¨·¹³²■\u{a0}",
-];
+use oem_cp::{
+    code_table::{ENCODING_TABLE_CP437, ENCODING_TABLE_CP850},
+    encode_string_checked,
+};
 
 /// A quick test that most correct text fails: each character of several bytes has become several characters.
 pub fn is_candidate(text: &str) -> bool {
@@ -24,13 +20,9 @@ pub fn undo_latin1(text: &str) -> Option<String> {
 
 /// The text as it was typed, if `text` went through a Windows console.
 pub fn undo_console(text: &str) -> Option<String> {
-    CONSOLE_PAGES.iter().find_map(|page| {
-        let byte = |character: char| match character.is_ascii() {
-            true => u8::try_from(character).ok(),
-            false => page.chars().zip(128..=255).find(|(known, _)| *known == character).map(|(_, byte)| byte),
-        };
-        as_utf8(&text.chars().map(byte).collect::<Option<Vec<u8>>>()?)
-    })
+    // PowerShell reads a program's output in one of these code pages.
+    let pages = [&ENCODING_TABLE_CP437, &ENCODING_TABLE_CP850];
+    pages.into_iter().find_map(|page| as_utf8(&encode_string_checked(text, page)?))
 }
 
 fn as_utf8(bytes: &[u8]) -> Option<String> {
