@@ -10,7 +10,7 @@ pub struct Exposure {
 }
 
 impl Exposure {
-    /// What must be assumed of a server that does not say, such as one of an earlier release.
+    /// This must be assumed of a server that does not answer.
     pub const UNKNOWN: Self = Self { new_messages: true, old_messages: true };
 
     /// Returns the notice in English. It has no character that HTML would need escaped.

@@ -57,8 +57,6 @@ function render() {
 
   /** @type {Record<string, unknown>} */
   const texts = {
-    // A hub of an earlier release sends no notice, and encrypts nothing.
-    volunteers_read: 'Volunteers can read the forums that they store, private messages too.',
     ...invitation,
     host: location.hostname,
     expires: new Date(expires).toLocaleString('en-GB', { dateStyle: 'long', timeStyle: 'short' }),

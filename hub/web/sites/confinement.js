@@ -19,7 +19,7 @@ const POLL_MS = 2000;
  * @typedef {{ new_messages: boolean, old_messages: boolean }} Exposure
  */
 
-/** A hub of an earlier release does not say, and encrypts nothing. */
+/** The page assumes the worst if the hub does not answer. */
 const UNKNOWN = { new_messages: true, old_messages: true };
 
 /** @returns {Promise<Exposure>} */

@@ -154,7 +154,7 @@ mod tests {
     fn markup(typed: &str) -> String {
         let author = Author { ip: "192.1.2.3", user: Some(414), name: "Ann" };
         let links = Links { base_url: "", user: None, message: None, pays: false };
-        text::shouted(author, typed, links, Rules::Complete).html
+        text::shouted(author, typed, links, Rules::CURRENT).html
     }
 
     fn all(name: &str) -> Annotations {

@@ -22,7 +22,6 @@ use crate::{
     name_holders::{NAME_HOLDERS_MAX, NameHolders},
     names,
     session::Session,
-    text::Rules,
     view::{Row, WriteView},
     window::ForumWindow,
 };
@@ -129,7 +128,7 @@ fn assumed_notice(call: &Call, writer: &Writer) -> Option<Arc<Row>> {
 }
 
 fn draft_in(call: &Call, view: RecordingView<'_>) -> Result<v1::DraftTask, Fallback> {
-    if call.request.rules != Rules::Complete {
+    if !call.request.rules.is_complete() {
         return Err(Fallback::Off);
     }
     let Executed { mut facts, session, receipt } = view.execute(call, 1, 0)?;
@@ -333,7 +332,7 @@ impl WriteView for RecordingView<'_> {
         Ok(vec![Some(0); self.rank(holders).0 + self.later.get()])
     }
 
-    /// Never asked: under [`Rules::Complete`] saying the same again is another message.
+    /// Never asked: under today's rules saying the same again is another message.
     fn was_said(&self, _: &str, _: &str, _: u64, _: u32) -> bool {
         false
     }

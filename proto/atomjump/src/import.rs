@@ -106,7 +106,7 @@ fn written_anew(row: &v1::MessageStored) -> String {
     let (name, message) = (&row.text[..colon], &row.text[colon + 2..]);
     let author = Author { ip: &row.author_address, user: row.author_id.filter(|id| *id > 0), name };
     let links = Links { base_url: "", user: None, message: None, pays: false };
-    shouted(author, message, links, Rules::of_number(Rules::NEWEST)).html
+    shouted(author, message, links, Rules::CURRENT).html
 }
 
 /// The user as volunteers' machines may know them.
@@ -474,7 +474,7 @@ mod tests {
     fn markup_that_is_written_here_names_its_author_in_the_same_way() {
         let author = Author { ip: "192.1.2.3", user: Some(414), name: "Ann" };
         let links = Links { base_url: "", user: None, message: None, pays: false };
-        let html = shouted(author, "hello", links, Rules::of_number(Rules::NEWEST)).html;
+        let html = shouted(author, "hello", links, Rules::CURRENT).html;
         assert!(Renumbering::new(&[RAISED]).markup(html).contains("192.1.2.3:464\""));
     }
 

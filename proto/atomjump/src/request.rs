@@ -10,7 +10,7 @@ use loop_proto::{
 use crate::{
     json,
     language::{Language, Words},
-    text::{Addresses, Edition, Rules},
+    text::Rules,
 };
 
 /// Longest address of ourselves that is written into links, bytes.
@@ -59,7 +59,6 @@ pub struct Request {
     pub has_payment_page: bool,
     /// Whether the forum's owner sends it, who removes what others have written, and writes where others only read.
     pub moderates: bool,
-    addresses: Addresses,
     /// As received, without `?`. Only with what writes: everything else is served by `params`.
     query: Bytes,
     cookies: Bytes,
@@ -76,17 +75,12 @@ impl Request {
             base_url: if is_plain_url(base_url) { base_url.to_owned() } else { String::new() },
             now_s: now.seconds(),
             rules: Rules::of_number(request.text_rules),
-            addresses: Edition::of_number(request.text_rules).addresses,
             has_payment_page: request.payment_page,
             moderates: request.moderates,
             query: request.query.clone(),
             cookies: header(request, "cookie").cloned().unwrap_or_default(),
             accepted_languages: header(request, "accept-language").cloned().unwrap_or_default(),
         }
-    }
-
-    pub(crate) const fn edition(&self) -> Edition {
-        Edition { rules: self.rules, addresses: self.addresses }
     }
 
     /// A cookie's decoded value.

@@ -90,7 +90,7 @@ fn retyped(request: &Request, row: &v1::MessageStored, typed: &str, is_edited: b
         message: Some(row.id),
         pays: request.has_payment_page,
     };
-    let shouted = text::shouted(author, typed, links, Rules::Complete);
+    let shouted = text::shouted(author, typed, links, Rules::CURRENT);
     message.markup = &shouted.html;
     message.is_edited = is_edited;
     v1::MessageStored { text: shouted.text.clone(), sentiment: None, ..message.to_row() }

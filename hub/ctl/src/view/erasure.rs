@@ -120,7 +120,6 @@ impl View for ScrubView {
             .then(|| "Every hub and every connected peer that can has erased what was deleted. Backups keep what they have.\n".to_owned());
         let lists = [
             ("Away; they erase when they return", &self.0.away),
-            ("Their version deletes rows, but leaves the bytes in its files", &self.0.too_old),
             (
                 "They keep an old database or forum, which only their volunteer can delete",
                 &self.0.with_leftovers,

@@ -71,11 +71,7 @@ const slot = page.forum.split('/')[0];
 const former = { session: store.get(`session/${slot}`), subject: store.get(`subject/${slot}`), at: store.get(`signed-on/${slot}`) ?? 0 };
 
 /** @param {string} asWhom */
-async function askSignIn(asWhom) {
-  const answer = await ask({ sign_in: { token: page.token, language: page.language } }, asWhom);
-  // A hub of an earlier release knows no language.
-  return answer.status === 400 ? ask({ sign_in: { token: page.token } }, asWhom) : answer;
-}
+const askSignIn = (asWhom) => ask({ sign_in: { token: page.token, language: page.language } }, asWhom);
 
 /** Returns the session that the page's person had last; empty: the browser has none, or it is somebody else's. */
 const ownSession = () => (store.get(`subject/${slot}`) === page.subject && store.get(`session/${slot}`)) || '';

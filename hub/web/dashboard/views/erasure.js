@@ -9,7 +9,7 @@ import { dateAndTime } from '../words.js';
  * The messages of `sites.proto` that this page reads.
  * @typedef {{ user_id: number, account: string, sessions: number, forums: number, messages: number, images: number, at_least: boolean,
  *   excerpt: string }} Report
- * @typedef {{ as_of_ms: number, deletions: number, hubs: string[], peers: string[], away: string[], too_old: string[],
+ * @typedef {{ as_of_ms: number, deletions: number, hubs: string[], peers: string[], away: string[],
  *   stores?: string[], uncountable_images?: number }} Progress
  * @typedef {{ erased: Report, pending: boolean, scrub: Progress, log: { at_s: number, action: string, detail: string }[] }} Reply
  */
@@ -68,10 +68,7 @@ const names = (texts) => texts.map((text) => readable(text.replace(/^(p\d+) \(.*
 /** @param {Progress} progress */
 function describeScrub(progress) {
   const late = [...names(progress.hubs), ...names(progress.peers), ...progress.deletions ? ['deletions that are under way'] : []];
-  const lists = {
-    'Away; they erase when they return': progress.away, 'Their version leaves the bytes in its files': progress.too_old,
-  };
-  const notes = Object.entries(lists).filter(([, peers]) => peers.length).map(([meaning, peers]) => `${meaning}: ${names(peers).join(', ')}.`);
+  const notes = progress.away.length ? [`Away; they erase when they return: ${names(progress.away).join(', ')}.`] : [];
   if (progress.uncountable_images) {
     notes.push(`Images that stay although their last message may be gone: ${progress.uncountable_images}.`);
   }

@@ -16,7 +16,7 @@ use crate::{
     new_rows, peano,
     request::{Request, message_id},
     session::Session,
-    text::{self, Addresses, Author, Edition, Links, Rules},
+    text::{self, Author, Links, Rules},
     view::{Viewer, WriteView},
 };
 
@@ -129,7 +129,6 @@ pub struct Draft<'a> {
     call: &'a Call,
     user: Option<u32>,
     rules: Rules,
-    addresses: Addresses,
     is_typing: bool,
     name: String,
     place: (f64, f64),
@@ -139,15 +138,14 @@ pub struct Draft<'a> {
 impl<'a> Draft<'a> {
     /// Drafts the message.
     pub fn of(call: &'a Call, session: Session<'_>) -> Self {
-        let Edition { rules, addresses } = call.request.edition();
         let request = &call.request;
+        let rules = request.rules;
         let is_typing = request.params.get("typing") == Some(b"on");
         Self {
             call,
             user: session.user(),
             // What stands for a message that is being typed is ours, and has a tag.
             rules: if is_typing { Rules::WithoutTags } else { rules },
-            addresses,
             is_typing,
             name: display_name(request, session, rules),
             place: place(request, session),
@@ -201,8 +199,7 @@ impl<'a> Draft<'a> {
         let message = (!is_new).then_some(id.get());
         let pays = self.rules == Rules::WithoutTags || request.has_payment_page;
         let links = Links { base_url: &request.base_url, user: self.user, message, pays };
-        let edition = Edition { rules: self.rules, addresses: self.addresses };
-        let shouted = text::shouted(author, &self.body, links, edition);
+        let shouted = text::shouted(author, &self.body, links, self.rules);
         let html = Annotations { reply: self.reply(), ..Default::default() }.join(shouted.html);
         v1::MessageStored { text: shouted.text, html, ..self.row(id, group) }
     }
@@ -210,8 +207,8 @@ impl<'a> Draft<'a> {
     /// The message that it answers. Nothing of that is stored, so a quote goes when its original is deleted.
     fn reply(&self) -> Option<Reply> {
         let params = &self.call.request.params;
-        let id = message_id(params.get("reply_to"))
-            .filter(|_| self.rules == Rules::Complete && !self.is_typing)?;
+        let id =
+            message_id(params.get("reply_to")).filter(|_| self.rules.is_complete() && !self.is_typing)?;
         let name = clean_name(&params.text("reply_name").unwrap_or_default());
         Some(Reply::new(id.get(), text::cut_bytes(&name, USERNAME_BYTES_MAX)))
     }
@@ -256,7 +253,7 @@ impl<'a> Draft<'a> {
         let message = self.message(id, group, marker);
         let since_s = repeated_since(request.now_s);
         let repeats =
-            || self.rules != Rules::Complete && view.was_said(&request.ip, &message.text, since_s, id.get());
+            || !self.rules.is_complete() && view.was_said(&request.ip, &message.text, since_s, id.get());
         let says_nothing_new = || says_nothing(&request.params) || repeats();
         if !self.is_typing && says_nothing_new() {
             let forum_id = message.forum_id;
@@ -294,7 +291,7 @@ fn display_name(request: &Request, session: Session<'_>, rules: Rules) -> String
 
 /// The name that a message shows by today's rules: the one given, else `kept`, the session's. `None`: it shows one that is made up.
 pub fn chosen_name(params: &Params, kept: &str) -> Option<String> {
-    name_by_rules(&given_name(params), kept, Rules::Complete)
+    name_by_rules(&given_name(params), kept, Rules::CURRENT)
 }
 
 /// The name in a form, as it was typed. It is empty if the form has only the placeholder of AtomJump's page.
@@ -305,14 +302,14 @@ pub(crate) fn given_name(params: &Params) -> String {
 }
 
 pub(crate) fn name_by_rules(given: &str, kept: &str, rules: Rules) -> Option<String> {
-    let given = if rules == Rules::Complete {
+    let given = if rules.is_complete() {
         clean_name(&text::with_harmless_brackets(given))
     } else {
         clean_name(given)
     };
     let is_none = |name: &str| match rules {
         Rules::WithoutTags => name.is_empty(),
-        Rules::AsTyped | Rules::Complete => !text::is_visible(name),
+        Rules::AsTyped | Rules::Complete(_) => !text::is_visible(name),
     };
     let name = if is_none(&given) { clean_name(kept) } else { given };
     (!is_none(&name)).then_some(name)

@@ -183,7 +183,7 @@ impl Post {
 
     /// Returns the name that its message shows, where the session has `kept` one. It is empty if one is made up.
     pub fn cleaned_name(&self, kept: &str) -> String {
-        name_by_rules(&self.name, kept, text::Rules::Complete).unwrap_or_default()
+        name_by_rules(&self.name, kept, text::Rules::CURRENT).unwrap_or_default()
     }
 
     /// Refuses a name or a text that is too long to be stored.

@@ -8,7 +8,7 @@ use crate::{MESSAGE_CHARS_KEPT, NAME_CHARS_MAX, ROW_BYTES_MAX, is_harmless};
 fn by(name: &str, message: &str) -> Shouted {
     let author = Author { ip: "192.101.157.107", user: Some(u32::MAX), name };
     let links = Links { base_url: "http://hub.example", user: author.user, message: None, pays: true };
-    shouted(author, message, links, Rules::Complete)
+    shouted(author, message, links, Rules::CURRENT)
 }
 
 fn targets(message: &str) -> Vec<String> {

@@ -9,7 +9,7 @@ use linkify::{LinkFinder, LinkKind};
 use super::{
     domains,
     render::Html,
-    rules::{Addresses, Edition, Rules},
+    rules::{Addresses, Rules},
     strip::Piece,
     visible::is_unseen,
 };
@@ -88,12 +88,12 @@ pub struct Links<'a> {
 }
 
 /// Writes a message's pieces, links made, into `html`.
-pub fn write(html: &mut Html, pieces: &[Piece], links: Links<'_>, edition: Edition) {
+pub fn write(html: &mut Html, pieces: &[Piece], links: Links<'_>, rules: Rules) {
     let mut nodes = Vec::new();
     for (index, piece) in pieces.iter().enumerate() {
         match piece {
             // The message follows the name's colon and its white space.
-            Piece::Text(text) => split(text, index == 0, (edition, links.pays), &mut nodes),
+            Piece::Text(text) => split(text, index == 0, rules, links.pays, &mut nodes),
             Piece::OpenItalic => nodes.push(Node::OpenItalic),
             Piece::CloseItalic => nodes.push(Node::CloseItalic),
         }
@@ -117,14 +117,14 @@ pub fn write(html: &mut Html, pieces: &[Piece], links: Links<'_>, edition: Editi
 /// Whether a text would be shown with a link to an address, or with a picture.
 pub fn has_link(text: &str) -> bool {
     let mut nodes = Vec::new();
-    split(text, true, (Rules::Complete.into(), false), &mut nodes);
+    split(text, true, Rules::CURRENT, false, &mut nodes);
     nodes.iter().any(|node| matches!(node, Node::Address(_) | Node::Forum { .. }))
 }
 
 /// A text with a blank in place of each address.
 pub fn without_addresses(text: &str) -> String {
     let mut nodes = Vec::new();
-    split(text, true, (Rules::Complete.into(), false), &mut nodes);
+    split(text, true, Rules::CURRENT, false, &mut nodes);
     let rest = nodes.into_iter().map(|node| match node {
         Node::Text(text) | Node::Forum { text, .. } | Node::Pay { text, .. } => text,
         Node::Address(_) | Node::OpenItalic | Node::CloseItalic => " ",
@@ -135,7 +135,7 @@ pub fn without_addresses(text: &str) -> String {
 /// A text without the addresses in it that nobody sees, because pictures are shown in their place.
 pub fn without_pictures(text: &str) -> String {
     let mut nodes = Vec::new();
-    split(text, true, (Rules::Complete.into(), false), &mut nodes);
+    split(text, true, Rules::CURRENT, false, &mut nodes);
     let seen = |node: &Node<'_>| match node {
         Node::Text(text) | Node::Forum { text, .. } | Node::Pay { text, .. } => (*text).to_owned(),
         Node::Address(address) if picture(address.rest).is_none() => address.text.to_owned(),
@@ -175,7 +175,7 @@ fn write_node(html: &mut Html, node: &Node<'_>, scheme: &str, links: Links<'_>, 
 
 fn link_to(address: &Address<'_>, scheme: &str, links: Links<'_>, rules: Rules) -> String {
     let Address { text, rest, .. } = *address;
-    let is_complete = rules == Rules::Complete;
+    let is_complete = rules.is_complete();
     let escaped = |text: &str| if is_complete { escape::attr(text) } else { text.to_owned() };
     let scheme = scheme_of(text).filter(|_| is_complete).unwrap_or(scheme);
     let mut target = rest.to_owned();
@@ -208,27 +208,27 @@ fn link_to(address: &Address<'_>, scheme: &str, links: Links<'_>, rules: Rules) 
 }
 
 /// Splits text into words that are links and the text between them.
-fn split<'a>(text: &'a str, after_space: bool, (edition, pays): (Edition, bool), nodes: &mut Vec<Node<'a>>) {
-    let Edition { rules, addresses } = edition;
+fn split<'a>(text: &'a str, after_space: bool, rules: Rules, pays: bool, nodes: &mut Vec<Node<'a>>) {
     let mut begin = 0;
     let mut at = 0;
     let mut at_word = after_space;
     let mut tries = 0;
     while at < text.len() {
         let rest = &text[at..];
-        let found = if rules != Rules::Complete {
-            at_word.then(|| phrase(rest, pays).or_else(|| address(rest))).flatten()
-        } else if scheme_of(rest).is_some() && !text[..at].ends_with(|c: char| c.is_ascii_alphanumeric()) {
-            tries += 1;
-            (tries <= TRIES_MAX).then(|| url(rest, addresses)).flatten()
-        } else if at_word {
-            phrase(rest, pays).or_else(|| {
+        let begins_url =
+            || scheme_of(rest).is_some() && !text[..at].ends_with(|c: char| c.is_ascii_alphanumeric());
+        let found = match rules {
+            Rules::Complete(addresses) if begins_url() => {
+                tries += 1;
+                (tries <= TRIES_MAX).then(|| url(rest, addresses)).flatten()
+            }
+            _ if !at_word => None,
+            Rules::Complete(_) => phrase(rest, pays).or_else(|| {
                 // `report.pdf` looks like a host, too.
                 begins_with_site(rest).then(|| tries += 1)?;
                 (tries <= TRIES_MAX).then(|| address(rest))?
-            })
-        } else {
-            None
+            }),
+            Rules::WithoutTags | Rules::AsTyped => phrase(rest, pays).or_else(|| address(rest)),
         };
         if let Some((node, length)) = found {
             if begin < at {
@@ -242,7 +242,7 @@ fn split<'a>(text: &'a str, after_space: bool, (edition, pays): (Edition, bool),
         }
         let c = rest.chars().next().expect("at is before the end, on a character");
         at_word =
-            c.is_ascii_whitespace() || rules == Rules::Complete && (c.is_whitespace() || OPENING.contains(c));
+            c.is_ascii_whitespace() || rules.is_complete() && (c.is_whitespace() || OPENING.contains(c));
         if ends_word(c) {
             tries = 0;
         }

@@ -13,7 +13,7 @@ mod strip;
 mod visible;
 
 pub use links::{Links, has_link, without_addresses, without_pictures};
-pub use rules::{Addresses, Edition, Rules};
+pub use rules::Rules;
 pub use strip::plain;
 pub use visible::{is_unseen, is_visible};
 
@@ -56,13 +56,11 @@ pub struct Shouted {
 }
 
 /// Makes both columns of `<name>: <message>`.
-pub fn shouted(author: Author<'_>, message: &str, links: Links<'_>, edition: impl Into<Edition>) -> Shouted {
-    let edition = edition.into();
-    let rules = edition.rules;
+pub fn shouted(author: Author<'_>, message: &str, links: Links<'_>, rules: Rules) -> Shouted {
     let message: String = message.chars().filter(|c| *c != '\0').take(MESSAGE_CHARS_MAX).collect();
     let text = format!("{}: {}", author.name, rules.plain(&message));
     let (text, room) = match rules {
-        Rules::Complete => (text, HTML_BYTES_MAX),
+        Rules::Complete(_) => (text, HTML_BYTES_MAX),
         Rules::WithoutTags | Rules::AsTyped => (cut(&text, TEXT_CHARS_MAX).to_owned(), HTML_CHARS_MAX),
     };
 
@@ -79,7 +77,7 @@ pub fn shouted(author: Author<'_>, message: &str, links: Links<'_>, edition: imp
             html.element(":&nbsp;");
         }
     }
-    links::write(&mut html, &rules.pieces(&rest), links, edition);
+    links::write(&mut html, &rules.pieces(&rest), links, rules);
     Shouted { text, html: html.finish() }
 }
 

@@ -35,7 +35,7 @@ impl Html {
 
     /// The room that markup takes.
     pub fn length_of(&self, markup: &str) -> usize {
-        if self.rules == Rules::Complete { markup.len() } else { markup.chars().count() }
+        if self.rules.is_complete() { markup.len() } else { markup.chars().count() }
     }
 
     /// The room that a text takes at most.
@@ -86,7 +86,7 @@ impl Html {
 
     /// Replaces a last white-space character by the space that AtomJump puts before a link.
     pub fn space_before_link(&mut self) {
-        if self.rules != Rules::Complete && self.out.ends_with(|c: char| c.is_ascii_whitespace()) {
+        if !self.rules.is_complete() && self.out.ends_with(|c: char| c.is_ascii_whitespace()) {
             self.out.pop();
             self.out.push(' ');
         }

@@ -13,7 +13,7 @@ pub enum Rules {
     /// A message is shown as it was typed, and nobody's name is invisible.
     AsTyped,
     /// As typed, and never cut. Links keep their scheme, and saying the same again is another message.
-    Complete,
+    Complete(Addresses),
 }
 
 /// Which addresses become links under [`Rules::Complete`].
@@ -25,49 +25,32 @@ pub enum Addresses {
     International,
 }
 
-/// All that a request's number says: its rules, and which addresses become links.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Edition {
-    pub rules: Rules,
-    pub addresses: Addresses,
-}
-
-impl Edition {
-    pub const fn of_number(number: u32) -> Self {
-        let addresses = if number < 3 { Addresses::Ascii } else { Addresses::International };
-        Self { rules: Rules::of_number(number), addresses }
-    }
-}
-
-impl From<Rules> for Edition {
-    /// The newest edition of these rules.
-    fn from(rules: Rules) -> Self {
-        Self::of_number(match rules {
-            Rules::WithoutTags => 0,
-            Rules::AsTyped => 1,
-            Rules::Complete => Rules::NEWEST,
-        })
-    }
-}
-
 impl Rules {
     /// The newest ones' number.
     pub const NEWEST: u32 = 3;
+    /// Hubs apply these to every new message.
+    pub const CURRENT: Self = Self::of_number(Self::NEWEST);
 
-    /// Those of that number, apart from its links; of a number that this version does not know, the newest it does.
+    /// Returns the rules of that number, or the newest ones if this version does not know the number.
     pub const fn of_number(number: u32) -> Self {
         match number {
             0 => Self::WithoutTags,
             1 => Self::AsTyped,
-            _ => Self::Complete,
+            2 => Self::Complete(Addresses::Ascii),
+            _ => Self::Complete(Addresses::International),
         }
+    }
+
+    /// Returns whether these rules never cut a message.
+    pub const fn is_complete(self) -> bool {
+        matches!(self, Self::Complete(_))
     }
 
     /// The text of a message.
     pub(super) fn plain(self, message: &str) -> String {
         match self {
             Self::WithoutTags => strip::plain(message),
-            Self::AsTyped | Self::Complete => message.to_owned(),
+            Self::AsTyped | Self::Complete(_) => message.to_owned(),
         }
     }
 
@@ -75,7 +58,7 @@ impl Rules {
     pub(super) fn pieces(self, message: &str) -> Vec<Piece> {
         match self {
             Self::WithoutTags => strip::pieces(message),
-            Self::AsTyped | Self::Complete => vec![Piece::Text(message.to_owned())],
+            Self::AsTyped | Self::Complete(_) => vec![Piece::Text(message.to_owned())],
         }
     }
 }
