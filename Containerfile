@@ -1,6 +1,6 @@
 # Hub and peer in containers, for Podman and Docker.
 # docs/operators/install.md and docs/volunteers/peer.md say how to build and run them.
-FROM docker.io/library/rust:1.95-slim-bookworm AS source
+FROM docker.io/library/rust:1.100-slim-bookworm AS source
 WORKDIR /source
 COPY . .
 

@@ -29,10 +29,15 @@ build | projection | dist | dist-test | runner | short | test | verify | browser
 *) fail "unknown argument '$wanted' (build, projection, dist, dist-test, runner, short, test, verify, browsers, homes, screenshot, performance or vm)" ;;
 esac
 [ "${foreign:-arm64}" = arm64 ] || fail "cannot cross-compile for '$foreign': use ARCH=arm64, or leave it out for this machine's"
-have cargo || fail "cargo is missing: install Rust (https://rustup.rs), stable 1.95 or newer, then run this again"
+have cargo || fail "cargo is missing: install Rust (https://rustup.rs), stable 1.100 or newer, then run this again"
 
 missing=()
 need() { have "$1" || missing+=("$2"); }
+# Debian's own Node.js is too old.
+need_node() {
+    node --eval 'process.exit(parseInt(process.versions.node) >= 26 ? 0 : 1)' 2>/dev/null ||
+        fail "Node.js is missing or too old: install version 26 or newer (https://nodejs.org), then run this again"
+}
 need cc gcc
 need ar binutils
 need make make
@@ -44,8 +49,7 @@ need_for_short_suite() {
     need pgrep procps
     # There are other programs called pebble.
     need pebble-challtestsrv pebble
-    need node nodejs
-    need npm npm
+    need_node
     need chromium chromium
     # A server's programs are where a user's PATH may not look.
     if [ ! -x /usr/sbin/mariadbd ]; then need mariadbd mariadb-server; fi
@@ -72,12 +76,12 @@ elif [ "$wanted" = projection ]; then
 elif [ "$wanted" = performance ]; then
     if [ ! -e /usr/lib/nginx/modules/ngx_nchan_module.so ]; then missing+=(libnginx-mod-nchan); fi
     if [ ! -x /usr/sbin/nginx ]; then need nginx nginx; fi
-    need node nodejs
+    need_node
     need gnuplot gnuplot-nox
 elif [ "$wanted" = dist-test ]; then
     need mmdebstrap mmdebstrap
     need systemd-nspawn systemd-container
-    need node nodejs
+    need_node
     need pgrep procps
     if [ ! -e /usr/share/keyrings/debian-archive-keyring.gpg ]; then missing+=(debian-archive-keyring); fi
 elif [ "$wanted" = vm ]; then

@@ -62,27 +62,33 @@ macro_rules! id {
 
 id!(
     /// One hub node of the Raft group; given by its operator.
-    HubId(u64), "h"
+    HubId(u64),
+    "h"
 );
 id!(
     /// One forum, `tbl_layer.int_layer_id`. Given when the forum is opened.
-    ForumId(u32), "f"
+    ForumId(u32),
+    "f"
 );
 id!(
     /// One volunteer's machine. Given when it joins.
-    PeerId(u32), "p"
+    PeerId(u32),
+    "p"
 );
 id!(
     /// One record of the task log. Dense: the next record has the next number.
-    TaskId(u64), "t"
+    TaskId(u64),
+    "t"
 );
 id!(
     /// One message, `tbl_ssshout.int_ssshout_id`. Unique over all forums, increasing in log order.
-    MessageId(u32), "m"
+    MessageId(u32),
+    "m"
 );
 id!(
     /// One user, `tbl_user.int_user_id`.
-    UserId(u32), "u"
+    UserId(u32),
+    "u"
 );
 
 /// Fencing token of a forum's assignment. Rises by one whenever its primary changes.

@@ -72,6 +72,7 @@ function render() {
     : { code, ...upkeep(file, location.href, code, choices), ...installation(file, location.href, code, choices) };
   for (const box of all('[data-command]')) {
     const text = element('code', { textContent: commands[box.dataset.command ?? ''] ?? '' });
+    /** @type {HTMLButtonElement} */
     const button = element('button', { type: 'button', textContent: 'Copy', onclick: () => copy(text.textContent ?? '', button, text) });
     box.replaceChildren(text, button);
   }

@@ -39,6 +39,7 @@ async function once(control, action) {
  * @param {string} [className]
  */
 export function button(label, action, className = 'plain') {
+  /** @type {HTMLButtonElement} */
   const control = h('button', { type: 'button', className, onclick: () => once(control, action) }, label);
   return control;
 }

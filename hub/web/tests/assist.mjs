@@ -335,14 +335,7 @@ for (const said of [
 
 { // Nobody takes part behind a hidden page, on a line that costs, or with the last of a battery.
   const document = Object.assign(new EventTarget(), { visibilityState: 'visible' });
-  // Node 20 can collect the link from a signal to all but the last listener of one target. Browsers keep it, and so does this.
-  class Battery extends EventTarget {
-    addEventListener(event, listener, { signal }) {
-      super.addEventListener(event, listener);
-      signal.addEventListener('abort', () => this.removeEventListener(event, listener));
-    }
-  }
-  const battery = Object.assign(new Battery(), { charging: false, level: 0.9 });
+  const battery = Object.assign(new EventTarget(), { charging: false, level: 0.9 });
   const connection = Object.assign(new EventTarget(), { saveData: false, type: 'wifi' });
   const navigator = { connection, getBattery: async () => battery };
   Object.defineProperties(globalThis, { document: { value: document }, navigator: { value: navigator, configurable: true } });

@@ -39,11 +39,15 @@ impl OutgoingProxy {
         };
         let Some(url) = read(["https_proxy", "HTTPS_PROXY"]) else { return Ok(None) };
 
-        let proxy =
-            Matcher::builder().https(url.clone()).build().intercept(&Uri::from_static("https://example.org"));
+        let proxy = Matcher::builder()
+            .https(url.clone())
+            .build_lossy()
+            .intercept(&Uri::from_static("https://example.org"));
         let proxy = proxy.filter(|proxy| proxy.uri().scheme_str() == Some("http")).ok_or(UNUSABLE)?;
-        let exceptions =
-            Matcher::builder().https(url).no(read(["no_proxy", "NO_PROXY"]).unwrap_or_default()).build();
+        let exceptions = Matcher::builder()
+            .https(url)
+            .no(read(["no_proxy", "NO_PROXY"]).unwrap_or_default())
+            .build_lossy();
         Ok(Some(Self { exceptions, proxy }))
     }
 

@@ -1,8 +1,7 @@
 //! Values that must not be printed.
 
-use std::fmt;
+use std::{alloc::System, fmt};
 
-use allocator_api2::{alloc::System, vec::from_elem_in};
 use argon2::{Algorithm, Argon2, Block, Params, Version};
 use ring::hmac::{self, HMAC_SHA256};
 
@@ -25,7 +24,8 @@ impl Secret {
     pub fn derive(&self, purpose: &[u8]) -> [u8; 32] {
         let params = Params::new(KIB, ROUNDS, 1, Some(32)).expect("these are within Argon2's bounds");
         // The system takes these 19 MiB back at once. The program's own allocator would keep them while it is idle.
-        let mut blocks = from_elem_in(Block::default(), params.block_count(), System);
+        let mut blocks = Vec::with_capacity_in(params.block_count(), System);
+        blocks.resize(params.block_count(), Block::default());
         let mut key = [0; 32];
         Argon2::new(Algorithm::Argon2id, Version::V0x13, params)
             .hash_password_into_with_memory(self.0.as_bytes(), purpose, &mut key, &mut blocks[..])
