@@ -134,15 +134,11 @@ impl LocalConfig {
         wait + wait.mul_f64((self.hub_rtt + self.peer_rtt).div_duration_f64(RTT_PER_EXTRA_WAIT))
     }
 
-    /// The path of binary `name`: in `bin_dir`, else in the folder named by `LOOP_BIN_DIR`, else beside this
-    /// executable or one folder up (where cargo puts binaries, seen from a test).
+    /// The path of binary `name`: in `bin_dir`, else in the folder named by `LOOP_BIN_DIR`, else in [`programs_folder`].
     pub fn binary(&self, name: &str) -> Result<PathBuf, LocalError> {
-        let folders = match self.bin_dir.clone().or_else(bin_dir_from_environment) {
-            Some(folder) => vec![folder],
-            None => folders_near_this_executable(),
-        };
-        let found = folders.iter().map(|folder| folder.join(name)).find(|path| path.is_file());
-        found.ok_or_else(|| LocalError::NoBinary { name: name.to_owned(), looked_in: folders })
+        let folder = self.bin_dir.clone().or_else(bin_dir_from_environment).unwrap_or_else(programs_folder);
+        let path = Some(folder.join(name)).filter(|path| path.is_file());
+        path.ok_or_else(|| LocalError::NoBinary { name: name.to_owned(), looked_in: folder })
     }
 }
 
@@ -151,9 +147,13 @@ fn bin_dir_from_environment() -> Option<PathBuf> {
     std::env::var_os("LOOP_BIN_DIR").map(PathBuf::from)
 }
 
-fn folders_near_this_executable() -> Vec<PathBuf> {
-    let exe = std::env::current_exe().unwrap_or_default();
-    exe.ancestors().skip(1).take(2).map(Path::to_path_buf).collect()
+/// Returns the folder of the programs that were built with this one. Cargo puts a test into `build/PACKAGE/HASH/out` below it.
+pub fn programs_folder() -> PathBuf {
+    let program = std::env::current_exe().unwrap_or_default();
+    let is_test = program.ancestors().nth(4).is_some_and(|folder| folder.ends_with("build"))
+        && program.parent().is_some_and(|folder| folder.ends_with("out"));
+    let depth = if is_test { 5 } else { 1 };
+    program.ancestors().nth(depth).map(Path::to_path_buf).unwrap_or_default()
 }
 
 #[cfg(test)]

@@ -130,13 +130,13 @@ pub enum LocalError {
     /// A binary that is not there.
     #[error(
         "no binary {name} in {}; build it with `make build`, or name its folder with --bin-dir or LOOP_BIN_DIR",
-        looked_in.iter().map(|f| f.display().to_string()).collect::<Vec<_>>().join(" or ")
+        looked_in.display()
     )]
     NoBinary {
         /// The binary.
         name: String,
-        /// The folders it was looked for in.
-        looked_in: Vec<PathBuf>,
+        /// The folder in which it was looked for.
+        looked_in: PathBuf,
     },
     /// A process that could not be started at all.
     #[error("cannot start {name} ({}): {source}", program.display())]

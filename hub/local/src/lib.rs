@@ -23,7 +23,7 @@ mod replace;
 mod trouble;
 
 pub use cluster::{LocalCluster, Member, Who};
-pub use config::{LocalConfig, Port};
+pub use config::{LocalConfig, Port, programs_folder};
 pub use database::LocalDatabase;
 pub use error::LocalError;
 pub use format::needs_migration;
