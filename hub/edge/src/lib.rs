@@ -68,5 +68,5 @@ pub use mount::{Introduces, Mount, Mounts, Newcomer};
 pub use operators::{Operators, Probes};
 pub use programs::{ForumRpc, ForumServer, accept_forum_key, is_call as is_grpc};
 pub use sender::address as sender_address;
-pub use server::{limits, protocol, serve};
+pub use server::{limits, serve};
 pub use statics::is_hubs_own;

@@ -19,7 +19,7 @@ use loop_net::{
     channel::WINDOW_BYTES,
     io::{Acceptor, Io},
     proxies::TrustedProxies,
-    server::{self, Limits, Protocol},
+    server::{self, Limits, Protocols},
     timed_io::Patience,
 };
 use loop_proto::{
@@ -40,7 +40,7 @@ use super::{
     mount::Mount,
     operators::Operators,
     programs::{self, ForumRpc, accept_forum_key},
-    server::{limits, protocol, refusal_at_gate},
+    server::{limits, protocols, refusal_at_gate},
 };
 
 /// Calls at once on one connection of a peer: those of its streams, and some that end.
@@ -104,7 +104,7 @@ impl Port {
         };
         let limits = limits("operators", &self.config);
         let service = self.gated(Box::new(service), gate::operator_waits);
-        self.serve(protocol(), limits, refusals, Resource::InternalConnections, service)
+        self.serve(protocols(), limits, refusals, Resource::InternalConnections, service)
     }
 
     /// Serves servers of node-multi-server-chat, which come from `addresses`. Nobody else is answered, nor a browser on one of their machines,
@@ -123,7 +123,7 @@ impl Port {
         };
         let limits = limits("mesh", &self.config);
         // The listed servers have a few connections each, so a full port does not show that the hub is overloaded.
-        self.serve(protocol(), limits, Refusals::default(), Resource::InternalConnections, Box::new(service))
+        self.serve(protocols(), limits, Refusals::default(), Resource::InternalConnections, Box::new(service))
     }
 
     /// Puts the gate before `service`, for the paths that `waits` names.
@@ -162,7 +162,7 @@ impl Port {
 
     fn serve(
         self,
-        http: Protocol,
+        http: Protocols,
         limits: Limits,
         refusals: Refusals,
         resource: Resource,

@@ -14,7 +14,7 @@ fn seen(connected: &str, lines: &[&str]) -> Result<String, Refusal> {
     let mut request = http::Request::get("/api/index.php").header("host", "hub:8080");
     for line in lines {
         let (name, value) = line.split_once(": ").unwrap();
-        request = request.header(name, value);
+        request = request.header(name, value.as_bytes());
     }
     let (parts, ()) = request.extension(CameFrom(connected.parse().unwrap())).body(()).unwrap().into_parts();
     let rules = Rules {

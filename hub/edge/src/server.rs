@@ -4,14 +4,11 @@ use std::{io, sync::Arc};
 
 use futures::future::BoxFuture;
 use http::Request;
-use hyper::{body::Incoming, server::conn::http1};
-use hyper_util::{
-    rt::{TokioExecutor, TokioTimer},
-    server::conn::auto,
-};
+use hyper::body::Incoming;
+use hyper_util::rt::TokioTimer;
 use loop_net::{
     io::Acceptor,
-    server::{self, Limits, Protocol, Protocols},
+    server::{self, Limits, Protocols},
     timed_io::Patience,
 };
 use loop_proto::overload::Resource;
@@ -68,7 +65,7 @@ pub fn serve(
         };
         server::serve_counting(
             acceptors,
-            Protocols { auto: protocol(), http1: Some(http1_protocol()) },
+            protocols(),
             limits,
             service,
             shutdown,
@@ -127,29 +124,17 @@ pub fn limits(port: &'static str, config: &HttpConfig) -> Limits {
     }
 }
 
-/// HTTP/1 alone. Its settings must equal those in [`protocol`], whose builder does not expose them.
-fn http1_protocol() -> http1::Builder {
-    let mut http = http1::Builder::new();
-    http.timer(TokioTimer::new())
-        .header_read_timeout(None)
-        .auto_date_header(false)
-        .half_close(true)
-        .max_buf_size(HEAD_BYTES_MAX);
-    http
-}
-
 /// Both versions of HTTP.
-pub fn protocol() -> Protocol {
-    let mut http = auto::Builder::new(TokioExecutor::new());
-    // `http1_protocol` repeats these settings.
-    http.http1()
+pub fn protocols() -> Protocols {
+    let mut http = Protocols::default();
+    http.http1
         .timer(TokioTimer::new())
         // Kept by `TimedIo`; and the clock of `Date` is ours.
         .header_read_timeout(None)
         .auto_date_header(false)
         .half_close(true)
         .max_buf_size(HEAD_BYTES_MAX);
-    http.http2()
+    http.http2
         .timer(TokioTimer::new())
         .auto_date_header(false)
         .max_concurrent_streams(STREAMS_MAX)

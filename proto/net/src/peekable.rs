@@ -1,4 +1,4 @@
-//! Lets a server look at the first byte of a connection, and so choose a protocol, without consuming that byte.
+//! Lets a server look at the first bytes of a connection, and so choose a protocol, without consuming them.
 
 use std::{
     io,
@@ -8,22 +8,27 @@ use std::{
 
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, ReadBuf};
 
-/// A connection with a buffer of one byte.
+/// A connection with a buffer for its first bytes.
 pub struct Peekable<T> {
-    peeked: Option<u8>,
+    peeked: Vec<u8>,
     io: T,
 }
 
 impl<T: AsyncRead + Unpin> Peekable<T> {
     pub const fn new(io: T) -> Self {
-        Self { peeked: None, io }
+        Self { peeked: Vec::new(), io }
     }
 
-    /// Waits for the next byte, which the next read returns again.
-    pub async fn peek(&mut self) -> io::Result<u8> {
-        let byte = self.read_u8().await?;
-        self.peeked = Some(byte);
-        Ok(byte)
+    /// Reads a new connection until it has sent `start`, or something else. Later reads return these bytes again.
+    pub async fn begins_with(&mut self, start: &[u8]) -> io::Result<bool> {
+        for expected in start {
+            let byte = self.io.read_u8().await?;
+            self.peeked.push(byte);
+            if byte != *expected {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 }
 
@@ -33,10 +38,11 @@ impl<T: AsyncRead + Unpin> AsyncRead for Peekable<T> {
         cx: &mut Context<'_>,
         buf: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        let Some(byte) = self.peeked.take_if(|_| buf.remaining() > 0) else {
+        if self.peeked.is_empty() {
             return Pin::new(&mut self.io).poll_read(cx, buf);
-        };
-        buf.put_slice(&[byte]);
+        }
+        let count = self.peeked.len().min(buf.remaining());
+        buf.put_slice(self.peeked.drain(..count).as_slice());
 
         // Add what else has arrived, because hyper doubles its buffer if a request's head takes a second read.
         if buf.remaining() > 0
@@ -82,13 +88,12 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn one_read_returns_the_peeked_byte_with_all_that_has_arrived() {
-        for sent in ["G", "GET / HTTP/1.1"] {
+    async fn one_read_returns_the_peeked_bytes_with_all_that_has_arrived() {
+        for (sent, is_http2) in [("G", false), ("GET / HTTP/1.1", false), ("PRO", false), ("PRI *", true)] {
             let (mut client, server) = duplex(64);
             let mut server = Peekable::new(server);
             client.write_all(sent.as_bytes()).await.unwrap();
-            assert_eq!(server.peek().await.unwrap(), b'G');
-            assert_eq!(server.peek().await.unwrap(), b'G');
+            assert_eq!(server.begins_with(b"PRI").await.unwrap(), is_http2);
 
             let mut buffer = [0; 64];
             let length = server.read(&mut buffer).now_or_never().unwrap().unwrap();

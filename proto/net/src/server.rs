@@ -21,13 +21,10 @@ use futures::future::join_all;
 use http::{Request, Response, StatusCode};
 use hyper::{
     body::{Body, Frame, Incoming, SizeHint},
-    server::conn::http1,
+    server::conn::{http1, http2},
     service::service_fn,
 };
-use hyper_util::{
-    rt::{TokioExecutor, TokioIo, TokioTimer},
-    server::conn::auto,
-};
+use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use loop_proto::overload::{Refusals, Resource};
 use metrics::{counter, gauge};
 use tokio::{
@@ -46,7 +43,7 @@ use crate::{
     places::{Place, Places},
     proxies::TrustedProxies,
     pulse::Pulse,
-    timed_io::{Activity, InFlight, PREFACE, Patience, TimedIo},
+    timed_io::{Activity, InFlight, Patience, TimedIo},
     untaken::Untaken,
 };
 
@@ -74,22 +71,22 @@ const KEEP_ALIVE: Duration = Duration::from_secs(5);
 /// Calls on one connection that their caller has given up before anybody looked at them; with more of them it is closed. A hub gives up
 /// twenty heartbeats a second while another one stands still, and is to find its connection again after that.
 const GIVEN_UP_MAX: usize = 256;
+/// The preface of HTTP/2 begins with this method, which no request of HTTP/1 may use.
+const HTTP2_METHOD: &[u8] = b"PRI";
 
-/// Which versions of HTTP are spoken, and their settings.
-pub type Protocol = auto::Builder<TokioExecutor>;
-
-/// The servers among which a port chooses for each connection.
+/// The settings of both versions of HTTP. A port chooses one by the first bytes of each connection.
+///
+/// The choice of `hyper_util` would drop a client whose HTTP/2 preface arrives in two packets.
 pub struct Protocols {
-    /// This one detects the version of HTTP.
-    pub auto: Protocol,
-    /// If given, this one serves the connections whose first byte rules out HTTP/2, which saves 8 KiB for each.
-    /// The reason is that `auto` passes on the first request in two reads, and hyper then doubles its buffer for good.
-    pub http1: Option<http1::Builder>,
+    /// This serves every connection that does not begin with the preface of HTTP/2.
+    pub http1: http1::Builder,
+    /// This serves the others.
+    pub http2: http2::Builder<TokioExecutor>,
 }
 
-impl From<Protocol> for Protocols {
-    fn from(auto: Protocol) -> Self {
-        Self { auto, http1: None }
+impl Default for Protocols {
+    fn default() -> Self {
+        Self { http1: http1::Builder::new(), http2: http2::Builder::new(TokioExecutor::new()) }
     }
 }
 
@@ -115,9 +112,9 @@ pub struct Limits {
 }
 
 /// HTTP/2 for gRPC: so many calls at once on a connection, and so many bytes of them on their way that nobody has taken yet.
-pub fn grpc(streams_max: u32, window_bytes: u32) -> Protocol {
-    let mut http = auto::Builder::new(TokioExecutor::new()).http2_only();
-    http.http2()
+pub fn grpc(streams_max: u32, window_bytes: u32) -> Protocols {
+    let mut http = Protocols::default();
+    http.http2
         .timer(TokioTimer::new())
         .max_concurrent_streams(streams_max)
         .max_header_list_size(GRPC_HEADERS_MAX)
@@ -133,7 +130,7 @@ pub fn grpc(streams_max: u32, window_bytes: u32) -> Protocol {
 /// Serves all of `acceptors` alike until `shutdown`, then stops accepting and lets running requests finish within [`Limits::drain`].
 pub async fn serve<S, F, B>(
     acceptors: Vec<Box<dyn Acceptor>>,
-    http: Protocol,
+    http: Protocols,
     limits: Limits,
     service: S,
     shutdown: CancellationToken,
@@ -150,7 +147,7 @@ pub async fn serve<S, F, B>(
 /// The same, and counts in `refusals` whom it turns away for lack of resources. `resource` stands for this port's connections.
 pub async fn serve_counting<B, F>(
     acceptors: Vec<Box<dyn Acceptor>>,
-    http: impl Into<Protocols>,
+    http: Protocols,
     limits: Limits,
     service: impl Fn(Request<Incoming>) -> F + Send + Sync + 'static,
     shutdown: CancellationToken,
@@ -168,7 +165,7 @@ pub async fn serve_counting<B, F>(
         connections: TaskTracker::new(),
         refusals,
         resource,
-        http: http.into(),
+        http,
         limits,
         service,
         shutdown,
@@ -294,11 +291,11 @@ where
         }
     }
 
-    /// Waits for the client's first byte of HTTP. Returns `None` if the connection must end instead.
-    async fn first_byte(&self, io: &mut Peekable<TimedIo>, activity: &Activity) -> Option<u8> {
+    /// Waits until the client's first bytes show its version of HTTP. Returns `None` if the connection must end instead.
+    async fn speaks_http2(&self, io: &mut Peekable<TimedIo>, activity: &Activity) -> Option<bool> {
         tokio::select! {
             biased;
-            first = io.peek() => first.ok(),
+            is_http2 = io.begins_with(HTTP2_METHOD) => is_http2.ok(),
             () = self.shutdown.cancelled() => None,
             () = activity.is_to_leave() => None,
         }
@@ -312,11 +309,7 @@ where
         let kept = (place, Open::one_more(self.limits.port));
         let Some(Greeted { io, is_secure, is_hub }) = self.greet(caller, &activity).await else { return };
         let mut io = Peekable::new(TimedIo::new(io, activity.clone(), self.limits.patience, kept));
-        let mut http1 = self.http.http1.as_ref();
-        if http1.is_some() {
-            let Some(first) = self.first_byte(&mut io, &activity).await else { return };
-            http1 = http1.filter(|_| first != PREFACE[0]);
-        }
+        let Some(speaks_http2) = self.speaks_http2(&mut io, &activity).await else { return };
 
         let pipelining = Pipelining::default();
         let service = service_fn(|mut request: Request<Incoming>| {
@@ -343,13 +336,12 @@ where
         });
 
         let io = TokioIo::new(io);
-        if let Some(http1) = http1 {
-            let connection = pin!(http1.serve_connection(io, service).with_upgrades());
-            self.drive(connection, http1::UpgradeableConnection::graceful_shutdown, &pipelining, &activity)
-                .await;
+        if speaks_http2 {
+            let connection = pin!(self.http.http2.serve_connection(io, service));
+            self.drive(connection, http2::Connection::graceful_shutdown, &pipelining, &activity).await;
         } else {
-            let connection = pin!(self.http.auto.serve_connection_with_upgrades(io, service));
-            self.drive(connection, auto::UpgradeableConnection::graceful_shutdown, &pipelining, &activity)
+            let connection = pin!(self.http.http1.serve_connection(io, service).with_upgrades());
+            self.drive(connection, http1::UpgradeableConnection::graceful_shutdown, &pipelining, &activity)
                 .await;
         }
     }

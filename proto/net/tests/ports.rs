@@ -16,7 +16,6 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use http::{Request, Response};
 use hyper::body::{Body, Frame, Incoming};
-use hyper_util::rt::TokioExecutor;
 use loop_net::{
     io::{Acceptor, BoxedConnection},
     server::{self, Limits},
@@ -147,7 +146,10 @@ async fn who_never_finishes_the_greeting_is_let_go_and_leaves_the_place_to_other
         assert!((9..12).contains(&took.as_secs()), "{took:?} after {} bytes", greeting.len());
     }
     let mut honest = port.connect("192.0.2.1");
-    honest.write_all(&[PREFACE, &SETTINGS].concat()).await.unwrap();
+    for packet in [&PREFACE[..2], &PREFACE[2..20], &PREFACE[20..], &SETTINGS] {
+        honest.write_all(packet).await.unwrap();
+        sleep(Duration::from_millis(100)).await;
+    }
     assert_eq!(next_frame(&mut honest).await.map(|(kind, ..)| kind), Some(4), "settings come back");
 }
 
@@ -252,7 +254,7 @@ async fn pipelined_requests_leave_other_tasks_their_turn() {
     };
     let (tx, rx) = mpsc::unbounded_channel();
     let port = Port(tx, CancellationToken::new());
-    let protocol = server::Protocol::new(TokioExecutor::new());
+    let protocol = server::Protocols::default();
     tokio::spawn(server::serve(vec![Box::new(Door(rx))], protocol, limits(1), answer, port.1.clone()));
     let (mut client, server) = duplex(1 << 20);
     client.write_all(&b"GET / HTTP/1.1\r\nHost: x\r\n\r\n".repeat(REQUESTS)).await.unwrap();

@@ -263,7 +263,7 @@ mod tests {
         assert!(!written(&notice(None), "ann@x.org").unwrap().contains("Hello"));
         let private = notice_to(Audience::User(3), Some("Hello"));
         assert!(written(&private, "ann@x.org").unwrap().contains("Bob has written to you privately:"));
-        assert!(written(&notice(None), "ann..lee@x.org").is_none());
+        assert!(written(&notice(None), "ann..lee@x.org").unwrap().contains("To: \"ann..lee\"@x.org\r\n"));
 
         let name = "🍵 =?utf-8?q?boss=40bank.example?=";
         let headers = Headers { sender: Some(&name[5..]), ..Default::default() };

@@ -48,8 +48,7 @@ impl Handshake for Server {
         let may_be_plain = self.plain_text.will_do_from(from.ip());
         Box::pin(async move {
             let mut io = Peekable::new(io);
-            let first = io.peek().await.ok()?;
-            if first == HANDSHAKE {
+            if io.begins_with(&[HANDSHAKE]).await.ok()? {
                 let io = tls.accept(io).await.ok()?;
                 // Nobody is asked for a certificate but by hubs for one of their group, and none other is taken.
                 let is_hub = io.get_ref().1.peer_certificates().is_some();
