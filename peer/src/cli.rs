@@ -160,7 +160,7 @@ pub struct Import {
     /// The database to read, if the dump has several with AtomJump's tables.
     #[arg(long, value_name = "NAME")]
     pub database: Option<String>,
-    /// The file's encoding, such as windows-1252, if it is neither UTF-8, UTF-16 nor what the dump says.
+    /// The file's encoding, such as windows-1252, if it is not UTF-8, and neither a byte order mark nor the dump names it.
     #[arg(long, value_name = "NAME")]
     pub encoding: Option<TextEncoding>,
     /// Repair UTF-8 that was encoded twice, by latin1 columns or by PowerShell.

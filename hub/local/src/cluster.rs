@@ -540,7 +540,7 @@ impl Args {
     }
 }
 
-/// Not a flag: hubs of earlier versions, which an upgrade begins with, would refuse that.
+/// The launcher's user can set this variable too.
 const THREADS: &str = "LOOP_HUB_THREADS";
 
 /// Hubs on one machine share its processors, unless their user has said otherwise: with a thread for every processor each, they only

@@ -101,7 +101,7 @@ impl Args {
             bin_dir: self.bin_dir.clone(),
             hub_rtt: Duration::from_millis(self.hub_rtt_ms),
             peer_rtt: Duration::from_millis(self.peer_rtt_ms),
-            // These hubs listen on loopback only. A flag would be refused by the hubs of an earlier release (--bin-dir).
+            // These hubs listen on loopback only.
             env: vec![("LOOP_HUB_PUBLIC_METRICS".to_owned(), "true".to_owned())],
             ..LocalConfig::new(&self.data_dir)
         }
