@@ -92,6 +92,11 @@ async fn a_hub_without_a_cache_drafts_private_posts_while_a_volunteer_executes_a
     eventually("readable", PATIENCE, || ann.read(FORUM)).await;
     let refused = final_answer(&ben, to_ann, "too late").await;
     assert_eq!(refused.json()["code"], "READ_ONLY", "{refused:?}");
+
+    // The hub refuses a public post by itself too, so no volunteer can let it in.
+    volunteer.kill().await?;
+    let refused = ben.api("POST messages", json!({"forum": FORUM, "text": "for all to see"})).await?;
+    assert_eq!(refused.json()["code"], "READ_ONLY", "{refused:?}");
     Ok(())
 }
 

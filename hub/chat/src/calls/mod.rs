@@ -17,6 +17,7 @@ mod posts;
 mod private_posts;
 mod programs;
 mod read;
+mod read_only;
 mod readers;
 mod recipients;
 mod refused;

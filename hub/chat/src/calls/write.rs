@@ -24,6 +24,7 @@ use super::{
     drafts::Encoded,
     parts::Calls,
     private_posts::{NEEDS_DRAFT, NOT_SENT},
+    read_only::refusal_of,
     refused::not_agreed,
     waiters::WaitHandle,
 };
@@ -129,6 +130,7 @@ impl Calls {
                 Appending::Appended(forum, appended) => (forum, appended),
                 Appending::Nothing(forum) => return Ok(Committed::Nothing(forum)),
                 Appending::Held => return Ok(Committed::Held),
+                Appending::ReadOnly(forum) => return Ok(Committed::Answered(forum, refusal_of(write))),
             };
 
         let task = TaskId::new(appended.task_id).ok_or(CallError::Indeterminate)?;
@@ -210,6 +212,9 @@ impl Calls {
                 return Ok(Appending::Nothing(known));
             }
             let (site, verdict) = self.screen(write, original, approved, deadline).await?;
+            if let Some(forum) = self.closed_to_author(write, deadline).await? {
+                return Ok(Appending::ReadOnly(forum));
+            }
             let sender = match verdict {
                 Verdict::Publish(sender) => sender,
                 Verdict::Ignore => return Ok(Appending::Nothing(known)),
@@ -388,6 +393,8 @@ enum Appending {
     Nothing(Option<ForumId>),
     /// It waits for approval.
     Held,
+    /// It is a post whose author may only read this forum.
+    ReadOnly(ForumId),
 }
 
 fn not_appended(error: &ProposeError) -> CallError {
