@@ -211,13 +211,24 @@ async function enter(wantedPanel = '') {
 }
 
 /**
+ * Returns the value of `leave_guest`, which tells the hub whether the browser's guest is somebody else.
+ * @param {boolean} hasUsedForm A login that is handed over shows no form, and so no question.
+ */
+function guestAnswer(hasUsedForm) {
+  if (!hasUsedForm || inputById('guest-choice').hidden) {
+    return 'unasked';
+  }
+  return inputById('guest-along').checked ? '0' : '1';
+}
+
+/**
  * Logs in, and ends the run.
  * @param {import('./handover.js').Credentials} credentials
  * @param {'typed' | 'invited' | 'handed-over'} source An invited owner has just made the account.
  */
 async function logIn(credentials, source) {
   const { email, password } = credentials;
-  const answer = await sendPassword({ 'email-opt': email, 'pd': password, 'leave_guest': inputById('guest-along').checked ? '0' : 'unasked' });
+  const answer = await sendPassword({ 'email-opt': email, 'pd': password, 'leave_guest': guestAnswer(source !== 'handed-over') });
   if (!/LOGGED_IN|NEW_USER,/.test(answer)) {
     throw new Error(text('short-password', 8));
   }

@@ -6,6 +6,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { hubs, Person } from './people.mjs';
 import { isFine, linkIn, PHONE } from './support.mjs';
+import { hasForgotten } from './traces.mjs';
 
 const PASSWORD = 'correct horse';
 
@@ -115,8 +116,11 @@ export default async (person) => {
   await phone.say('Yes please');
   await phone.place.getByText('Please answer this first').waitFor();
   await isFine(phone, 'resume-first', [PHONE]);
+  // An earlier guest of this phone has left a post in another forum, which must not go out as hers.
+  await phone.place.locator('body').evaluate(() => localStorage.setItem('loop-chat/elsewhere/waiting/1', '{"words":"unsent words"}'));
   await phone.place.getByRole('button', { name: 'Continue my conversation' }).click();
   await phone.sees('Two are left');
+  await hasForgotten(phone, ['unsent words']);
   await phone.place.locator('#message').press('Enter');
   await phone.sees('Yes please');
   assert.equal((await conversations()).length, 1);

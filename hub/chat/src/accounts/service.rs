@@ -301,6 +301,11 @@ impl Accounts {
             name: name.cloned().unwrap_or_default(),
             language: visit.language.into(),
         };
+        let has_user = |state: &HubState| state.session(&visit.session_id).is_some();
+        if opens && visit.guest == GuestFate::Unasked && self.log.read(has_user) {
+            // A new account would keep the guest's user, and with it their private messages.
+            visit.guest = GuestFate::Leave;
+        }
         // The login ends the guest's session, so their conversations go first, unless the account is yet to be made.
         let guests = self.part_from_guests(visit).await?;
         succession::to_account(&self.log, &guests, address, visit.deadline).await?;

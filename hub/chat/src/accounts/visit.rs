@@ -35,14 +35,16 @@ pub(super) enum GuestFate {
     TakeAlong,
     /// The client has said that the guest is somebody else. Not even a new account gets anything of them.
     Leave,
-    /// The session is weak, or its page has not asked who the guest was. An existing account inherits nothing outside desks.
+    /// The session is weak. An existing account inherits nothing outside desks.
     Unproven,
+    /// The page has not asked who the guest was. An existing account inherits nothing outside desks, and a new one leaves the guest.
+    Unasked,
 }
 
 impl GuestFate {
     fn of(choice: GuestChoice, client: &Client) -> Self {
         match choice {
-            GuestChoice::Unasked => Self::Unproven,
+            GuestChoice::Unasked => Self::Unasked,
             GuestChoice::Other => Self::Leave,
             _ if client.has_weak_session() => Self::Unproven,
             _ => Self::TakeAlong,

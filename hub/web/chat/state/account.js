@@ -4,7 +4,7 @@ import { format, leavesOf } from '../core/format.js';
 import { cleanName, handleOf, isMadeUp } from '../core/people.js';
 import { Signal } from '../core/signal.js';
 import { adoptSession, get, identity, insistOnUser, keepVisitor, post, refusalOf, session, sessionChanged, sessionRefused, setSession, signedInSite } from './api.js';
-import { endPush, endSession, isSessionChanging, logoutKeys, newSession, setCookie, verdictOn } from './departure.js';
+import { endPush, endSession, hasUnsent, isSessionChanging, logoutKeys, newSession, setCookie, verdictOn } from './departure.js';
 import { foundDraft, withoutFound } from './drafts.js';
 import { feed, timeline } from './feed.js';
 import { later, listen, sleep } from './lifetime.js';
@@ -275,7 +275,7 @@ export const account = {
    */
   async resume(currentDraft) {
     const { user, name, standing } = account;
-    const hasFormerGuest = (user || name || foundDraft()) && !standing?.email && !page.subject;
+    const hasFormerGuest = (user || name || foundDraft() || hasUnsent('')) && !standing?.email && !page.subject;
     const error = await site.resume();
     if (!error && hasFormerGuest && (await get('session', identity())).value?.user !== user) {
       person.leave({ said: '', brought: { draft: withoutFound(currentDraft()), waiting: [] } }, session());

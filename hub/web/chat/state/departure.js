@@ -51,6 +51,12 @@ export const newSession = () => uniqueNumber() + uniqueNumber();
 export const hasUnsent = (subject) => storeOf(subject).names(/\/waiting\/\d+$/).length > 0;
 
 /**
+ * Returns whether a person has left a draft or an unsent action in any forum.
+ * @param {string} subject Empty: the browser's ordinary person.
+ */
+export const hasUnfinished = (subject) => hasUnsent(subject) || storeOf(subject).names(/\/draft(\/\d+)?$/).length > 0;
+
+/**
  * Removes what a person has stored in forums.
  * @param {string} subject Empty: the browser's ordinary person.
  * @param {string} [site] This limits it to one site's forums.

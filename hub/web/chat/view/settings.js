@@ -4,7 +4,8 @@
 
 import { account } from '../state/account.js';
 import { identity, post, refusalOf } from '../state/api.js';
-import { hasUnsent, whileSessionChanges } from '../state/departure.js';
+import { hasUnfinished, hasUnsent, whileSessionChanges } from '../state/departure.js';
+import { listen } from '../state/lifetime.js';
 import { outbox } from '../state/outbox.js';
 import { form, isOnWebsite, page, text } from '../state/page.js';
 import { person } from '../state/person.js';
@@ -74,8 +75,13 @@ function followAccess() {
   }
 }
 
-/** Returns whether the visitor has written without an account. The browser may be shared, so a login asks whether that was them. */
-const isGuestWithMessages = () => account.user > 0 && !account.standing?.email && !site.status.signed_in && (!site.isAtDesk() || Boolean(site.status.has_conversation));
+const isGuest = () => !account.standing?.email && !site.status.signed_in;
+
+/** Returns whether a guest has written in any forum, sent or not. The browser may be shared, so a login asks who that was. */
+const hasGuestWritten = () => isGuest() && (account.user > 0 || hasUnfinished(page.subject));
+
+/** Returns whether a guest has a conversation at this desk, which they can end on this device. */
+const hasGuestConversation = () => isGuest() && account.user > 0 && site.isAtDesk() && Boolean(site.status.has_conversation);
 
 function show() {
   const { standing } = account;
@@ -88,8 +94,8 @@ function show() {
     'read-only': !account.mayWrite(), 'account': standing, 'login-form': !standing?.email, 'logged-in': standing?.email, 'subscribers': maySubscribe && !site.status.site,
     'subscribe': maySubscribe, 'name-form': !site.status.signed_in, 'forum-form': standing?.owner || mayClaim, 'claim-hint': mayClaim,
     'remove-password': standing?.protected && !site.status.members_only, 'assist-wish': standing?.may_assist,
-    'unsent-warning': hasUnsent(page.subject) && (standing?.email || (isGuestWithMessages() && site.isAtDesk())),
-    'guest-choice': isGuestWithMessages(), 'guest-device': isGuestWithMessages() && site.isAtDesk(),
+    'unsent-warning': hasUnsent(page.subject) && (standing?.email || hasGuestConversation()),
+    'guest-choice': hasGuestWritten(), 'guest-device': hasGuestConversation(),
   };
   Object.entries(visible).forEach(([id, isVisible]) => { byId(id).hidden = !isVisible; });
   form.hidden = !account.mayWrite();
@@ -120,7 +126,7 @@ async function logOut() {
 }
 
 async function logIn() {
-  const leavesGuest = isGuestWithMessages() ? !inputById('guest-along').checked : undefined;
+  const leavesGuest = byId('guest-choice').hidden ? undefined : !inputById('guest-along').checked;
   const error = await account.logIn(email.value.trim(), password.value, leavesGuest);
   report(error || wrongPassword(password.value));
 }
@@ -263,7 +269,10 @@ export function startSettings() {
   byId('settings-close').addEventListener('click', () => dialog.close());
   account.changed.on(show);
   account.changed.on(followAccess);
-  outbox.changed.on(() => dialog.open && show());
+  const showIfOpen = () => dialog.open && show();
+  outbox.changed.on(showIfOpen);
+  // A guest may write on another page of this browser while the login form is open.
+  listen(window, 'storage', showIfOpen);
   show();
   lock(page.isLocked);
   if (person.handover.isInSettings) {
