@@ -46,6 +46,7 @@ const STYLE = `
   iframe{display:block;width:100%;height:100%;border:0}
   .loading iframe{opacity:0;pointer-events:none}
   .unreachable iframe{visibility:hidden}
+  .unreachable+.opener{margin:12px}
   :not(.unreachable)>[role=alert]{display:none}
   [role=alert]{position:absolute;inset:0;display:grid;place-content:center;place-items:center;padding:16px;font:16px/24px system-ui,sans-serif;color:CanvasText}
   @media${SMALL}{.all section{position:fixed;inset:0;width:auto;height:auto;border:0;border-radius:0}}
