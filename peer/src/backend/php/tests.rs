@@ -257,6 +257,10 @@ async fn what_people_write_is_executed_by_the_php_and_comes_to_the_same() {
     // Its plugins have a say in what is seen: AtomJump hides a message for them, or deletes it.
     for (id, message) in [(2871, "casino"), (2872, "aargh")] {
         peers.write(Endpoint::Shout, "typing=on", new(id)).await;
+        // The peer writes the tables a little later. That must not fall between the PHP's two statements.
+        while mariadb.query("atomjump", "SELECT int_cursor FROM loop_peer") != peers.record.to_string() {
+            sleep(Duration::from_millis(5)).await;
+        }
         let (task, work) = peers.task(Endpoint::Shout, &format!("message={message}&shout_id={id}"), open(id));
         let facts = peers.executed(task, &work).await.facts;
         assert!(matches!(facts[0].kind, Some(Kind::MessageHidden(_))), "{message}: {facts:?}");
