@@ -11,7 +11,7 @@
  *   support: { mail: boolean, mail_delay_s: number, greeting: string, away_notice: string }, webhooks: Webhook[],
  *   mail: { available: boolean, email: string, confirmed: boolean, refused: boolean, topics: Topics | null }, sendsMail: boolean, device?: import('./push.js').Device,
  *   reply_to: { email: string, confirmed: boolean, refused: boolean } | null,
- *   confinement?: { members_only: boolean }, counts?: Counts }} Site
+ *   confinement?: { members_only: boolean }, counts?: Counts, prefixes: string[] }} Site
  * @typedef {Record<string, any>} AllSettings This is `Settings` of `sites.proto`, whose fields `fields.js` describes.
  * @typedef {Record<string, boolean>} Topics
  * @typedef {{ id: number, url: string, topics: Topics, format: string, secret: string, waiting: number, failed: number, off: boolean }} Webhook

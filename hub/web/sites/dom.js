@@ -115,11 +115,12 @@ export const card = (name, ...children) => h('section', { className: 'card' }, n
  * @param {string} name Of the action, behind `list_`, and of the reply's field.
  * @param {string} empty What it says without items.
  * @param {(item: T) => (Node | string)[]} render
+ * @param {string} [forum] The list belongs to this forum of the site.
  */
-export async function paged(site, name, empty, render) {
+export async function paged(site, name, empty, render, forum = '') {
   const list = h('ul', {});
   const load = async () => {
-    const reply = await ask(site, { [`list_${name}`]: { offset: list.childElementCount } });
+    const reply = await ask(site, { [`list_${name}`]: { offset: list.childElementCount } }, forum);
     list.append(...reply[name].map((/** @type {T} */ item) => h('li', {}, ...render(item))));
     more.hidden = !reply.more;
   };

@@ -4,22 +4,34 @@ import { h, isolated } from '../chat/view/dom.js';
 import { ask } from './api.js';
 import { button, card, danger, hint, line, onSubmit, paged } from './dom.js';
 import { forumLink, nameOf } from './messages.js';
-import { text, when } from './texts.js';
+import { subscribersForm } from './subscribers.js';
+import { language, text, when } from './texts.js';
 
 /** @typedef {import('./api.js').Panel} Panel */
+/**
+ * An imported forum has no name, and so no address, until somebody writes there.
+ * @typedef {{ name: string, title: string, forum_id: number, active_at_s: number }} Forum
+ */
 
 /** @type {Panel} */
 export async function forums(site, redraw) {
   const move = (/** @type {string} */ action, /** @type {string} */ forum) => ask(site.id, { [action]: {} }, forum).then(redraw);
   const isOwner = site.role === 'owner';
-  const list = await paged(site.id, 'forums', text('forums-empty'), (/** @type {{ name: string, active_at_s: number }} */ { name, active_at_s: at }) => [
-    forumLink(site.id, name),
-    hint(at ? text('last-message', when(at)) : text('forums-empty')),
-    ...(isOwner && !name.startsWith(`${site.id}/`) ? [line(button(text('move-out'), () => move('remove_forum', name)))] : []),
-  ]);
+  const render = (/** @type {Forum} */ { name, title, forum_id: id, active_at_s: at }) => {
+    const key = name || `f${id}`;
+    const label = name.replace(`${site.id}/`, '') || title || key;
+    return [
+      name ? forumLink(site.id, name) : h('bdi', {}, label),
+      hint(at ? text('last-message', when(at)) : text(name ? 'forums-empty' : 'forum-imported')),
+      ...(isOwner ? [subscribersForm(site.id, key, label)] : []),
+      ...(isOwner && name && !name.startsWith(`${site.id}/`) ? [line(button(text('move-out'), () => move('remove_forum', name)))] : []),
+    ];
+  };
+  const list = await paged(site.id, 'forums', text('forums-empty'), render);
+  const prefixes = new Intl.ListFormat(language, { type: 'disjunction' }).format(site.prefixes.map(isolated));
   const input = h('input', { required: true, ariaLabel: text('move-name') });
   const add = onSubmit(h('form', { name: 'move' }, hint(text('move-hint')), line(input, h('button', {}, text('move')))), () => move('add_forum', input.value.trim()));
-  return [card('', ...list), ...(isOwner ? [card('move-title', add)] : [])];
+  return [card('', ...(isOwner && prefixes ? [hint(text('prefixes', prefixes))] : []), ...list), ...(isOwner ? [card('move-title', add)] : [])];
 }
 
 /** @type {Panel} */

@@ -104,6 +104,7 @@ async fn a_question_reaches_the_owner_and_the_answer_reaches_the_guest() -> Resu
     let sink = Sink::start().await?;
     let hub = sink.hub().await?;
     browser::tell_standalone("support", &hub.url, &[("LOOP_SINK", &sink.url)]).await?;
+    browser::tell_standalone("subscribers", &hub.url, &[("LOOP_SINK", &sink.url)]).await?;
     browser::tell_standalone("closed", &hub.url, &[]).await
 }
 
