@@ -120,6 +120,9 @@ async fn a_server_moves_in_and_out_with_one_command_each() -> Result<()> {
             format!("1 rows of tbl_layer_subscription: only the mail to these subscribers, {subscribers}");
         assert!(report["left_out"].to_string().contains(&counted), "{report}");
     }
+    for name in ["cy@example.org (user 9)", "di@example.org (user 10)"] {
+        assert!(report["losses"].to_string().contains(name), "{report}");
+    }
     assert!(!has(&folder.path().join("work"), "whispered words"));
 
     people_go_on(&hub, &sink).await?;

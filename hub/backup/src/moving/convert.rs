@@ -14,6 +14,7 @@ use loop_peer_store::{
 use loop_proto::ids::ForumId;
 use serde::{Deserialize, Serialize};
 
+use super::losses::Loss;
 use crate::{
     make::unwritable,
     progress::{Counter, Progress},
@@ -26,6 +27,9 @@ pub struct Findings {
     pub left_out: Vec<String>,
     /// Each says what may have been read wrongly. Another dump or other options would then give a better result.
     pub warnings: Vec<String>,
+    /// These name the people and forums that the entries of `left_out` and `warnings` are about.
+    #[serde(default)]
+    pub losses: Vec<Loss>,
 }
 
 /// Writes `file`. The rows pass through a database in `scratch`, which is deleted afterwards.
@@ -64,6 +68,7 @@ fn write_through(
     let mut findings = Findings {
         left_out: left_out.iter().map(LeftOut::describe).collect(),
         warnings: read.warnings.into_iter().map(|(_, warning)| warning).collect(),
+        losses: left_out.iter().chain(&unreadable).filter_map(Loss::of).collect(),
     };
     findings.warnings.extend(unreadable.iter().map(LeftOut::describe));
     if read.forums.is_empty() {
@@ -77,7 +82,11 @@ fn write_through(
 
     let written = rows.export_for_hubs(People::default(), file, &|_| {});
     let written = written.map_err(|error| AdminError::Impossible(error.to_string()))?;
-    findings.left_out.extend(written.left_out.iter().map(LeftOut::describe));
+    let lapses = rows.lapses().map_err(|error| AdminError::Impossible(error.to_string()))?;
+    for left in written.left_out.iter().chain(&lapses) {
+        findings.left_out.push(left.describe());
+        findings.losses.extend(Loss::of(left));
+    }
     Ok(findings)
 }
 

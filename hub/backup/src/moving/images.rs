@@ -11,8 +11,9 @@ use std::{
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use loop_admin::{Admin, AdminError};
+use loop_net::paths;
 use loop_proto::{
-    content::{ContentHash, FILES_PER_COMMAND_MAX},
+    content::{ContentHash, FILE_BYTES_MAX, FILES_PER_COMMAND_MAX},
     extension::ADOPTED_MAX,
     uploads::{UNNAMED_PATH, UPLOAD_BYTES_MAX, UploadName, Variant, public_path_in, without_mount},
     v1,
@@ -50,6 +51,8 @@ pub struct AdoptionReport {
     pub without_large_size: Vec<String>,
     /// These are left out, because even their small size exceeds it.
     pub too_large: Vec<String>,
+    /// These are not read, because they are no regular files, but named pipes, devices or folders.
+    pub not_regular: Vec<String>,
     /// There is no file for these.
     pub missing: Vec<String>,
     /// So many are left out, because they have been erased here.
@@ -65,6 +68,12 @@ impl AdoptionReport {
     pub fn problem(&self) -> Option<String> {
         if self.adopted + self.adopted_earlier == 0 && !self.missing.is_empty() {
             return Some("no image was adopted, because none of their files was found".to_owned());
+        }
+        if self.too_large.is_empty() && !self.not_regular.is_empty() {
+            return Some(
+                "some images are no regular files: replace them, and run `hubctl adopt-images DIR`"
+                    .to_owned(),
+            );
         }
         (!self.too_large.is_empty()).then(|| {
             "some images are too large: scale their files to less than 1 MiB, and run `hubctl adopt-images DIR`".to_owned()
@@ -84,6 +93,40 @@ struct Showing {
 struct Loaded {
     image: v1::AdoptedImage,
     files: [Bytes; 2],
+}
+
+/// What is found in the place of one size of an image.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum ImageFile {
+    Read(Bytes),
+    /// There is no file, or an empty one.
+    Missing,
+    TooLarge,
+    /// Reading a named pipe or a device might never end.
+    NotRegular,
+}
+
+impl ImageFile {
+    /// Reads a file only if it is a regular one of at most `bytes_max` bytes.
+    fn read(file: &Path, bytes_max: u64) -> Result<Self, AdminError> {
+        let found = match fs::metadata(file) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Self::Missing),
+            found => found.map_err(|error| unreadable(file, &error))?,
+        };
+        if !found.is_file() {
+            return Ok(Self::NotRegular);
+        }
+        if found.len() > bytes_max {
+            return Ok(Self::TooLarge);
+        }
+        let bytes = paths::read(file, bytes_max)
+            .map_err(|error| AdminError::Usage(format!("cannot read {}: {error}", file.display())))?;
+        Ok(Self::of(bytes.into()))
+    }
+
+    fn of(bytes: Bytes) -> Self {
+        if bytes.is_empty() { Self::Missing } else { Self::Read(bytes) }
+    }
 }
 
 /// Adopts each image that a message shows and the hubs do not have. It can be repeated, and then goes on where it stopped.
@@ -124,8 +167,9 @@ pub async fn belong_to_an_import(
         })
         .collect();
     for file in files {
-        let bytes = fs::read(file).map_err(|error| unreadable(file, &error))?;
-        if erased.contains(&hash_of(&bytes)) {
+        if let ImageFile::Read(bytes) = ImageFile::read(file, FILE_BYTES_MAX)?
+            && erased.contains(&hash_of(&bytes))
+        {
             return Ok(true);
         }
     }
@@ -212,25 +256,12 @@ impl Adoption<'_> {
         Ok(())
     }
 
-    /// Reads both sizes of an image. A size without a file is replaced by the other one.
+    /// Reads both sizes of an image, unless it is left out.
     async fn load(&mut self, name: UploadName, showing: &Showing) -> Result<Option<Loaded>, AdminError> {
-        let path = name.path(Variant::Small);
+        let small = self.read(&name.path(Variant::Small)).await?;
         let large = self.read(&name.path(Variant::Large)).await?;
-        let Some(small) = self.read(&path).await?.or_else(|| large.clone()) else {
-            self.report.missing.push(path);
+        let Some([small, large]) = choose_sizes(name, small, large, &mut self.report) else {
             return Ok(None);
-        };
-        let fits = |large: &Bytes| (small.len() + large.len()) as u64 <= UPLOAD_BYTES_MAX;
-        let large = match large {
-            Some(large) if fits(&large) => large,
-            _ if !fits(&small) => {
-                self.report.too_large.push(path);
-                return Ok(None);
-            }
-            unfit => {
-                self.report.without_large_size.extend(unfit.map(|_| path));
-                small.clone()
-            }
         };
 
         let file = |bytes: &Bytes| {
@@ -252,20 +283,17 @@ impl Adoption<'_> {
         Ok(Some(Loaded { image, files: [small, large] }))
     }
 
-    /// Returns the bytes of the file with this path, if there is one and it is not empty.
-    async fn read(&self, path: &str) -> Result<Option<Bytes>, AdminError> {
-        let bytes = match (self.files, self.published.get(path)) {
-            (ImageFiles::Published, Some(paths)) => self.admin.read_content(&paths[0]).await?,
-            (ImageFiles::Published, None) => Bytes::new(),
-            (ImageFiles::Folder(dir), _) => {
-                let file = dir.join(Path::new(path).file_name().unwrap_or_default());
-                match fs::read(&file) {
-                    Err(error) if error.kind() == io::ErrorKind::NotFound => Bytes::new(),
-                    read => read.map_err(|error| unreadable(&file, &error))?.into(),
-                }
+    /// Returns what there is of the file with this path.
+    async fn read(&self, path: &str) -> Result<ImageFile, AdminError> {
+        match (self.files, self.published.get(path)) {
+            (ImageFiles::Published, Some(paths)) => {
+                Ok(ImageFile::of(self.admin.read_content(&paths[0]).await?))
             }
-        };
-        Ok(Some(bytes).filter(|bytes| !bytes.is_empty()))
+            (ImageFiles::Published, None) => Ok(ImageFile::Missing),
+            (ImageFiles::Folder(dir), _) => {
+                ImageFile::read(&dir.join(Path::new(path).file_name().unwrap_or_default()), UPLOAD_BYTES_MAX)
+            }
+        }
     }
 
     /// No peer may get the bytes of an image that an operator has blocked.
@@ -303,6 +331,45 @@ impl Adoption<'_> {
     }
 }
 
+/// Returns the bytes of an image's small and large size, and reports what is left out. A size without a file is replaced by the other.
+fn choose_sizes(
+    name: UploadName,
+    small: ImageFile,
+    large: ImageFile,
+    report: &mut AdoptionReport,
+) -> Option<[Bytes; 2]> {
+    for (file, variant) in [(&small, Variant::Small), (&large, Variant::Large)] {
+        if *file == ImageFile::NotRegular {
+            report.not_regular.push(name.path(variant));
+        }
+    }
+    let path = name.path(Variant::Small);
+    let fit = |small: &Bytes, large: &Bytes| (small.len() + large.len()) as u64 <= UPLOAD_BYTES_MAX;
+    let small = match (small, &large) {
+        (ImageFile::Read(small), _) => small,
+        (ImageFile::Missing | ImageFile::NotRegular, ImageFile::Read(large)) => large.clone(),
+        (ImageFile::TooLarge, _) | (_, ImageFile::TooLarge) => {
+            report.too_large.push(path);
+            return None;
+        }
+        (ImageFile::Missing, ImageFile::Missing) => {
+            report.missing.push(path);
+            return None;
+        }
+        (ImageFile::NotRegular, _) | (_, ImageFile::NotRegular) => return None,
+    };
+    match large {
+        ImageFile::Read(large) if fit(&small, &large) => return Some([small, large]),
+        _ if !fit(&small, &small) => {
+            report.too_large.push(path);
+            return None;
+        }
+        ImageFile::Read(_) | ImageFile::TooLarge => report.without_large_size.push(path),
+        ImageFile::Missing | ImageFile::NotRegular => {}
+    }
+    Some([small.clone(), small])
+}
+
 /// Gives both files to peers. The path tells the hub whether volunteers may have them.
 async fn upload(admin: &Admin, Loaded { mut image, files }: Loaded) -> Result<v1::AdoptedImage, AdminError> {
     let path = if image.public_in == 0 { UNNAMED_PATH.to_owned() } else { public_path_in(image.public_in) };
@@ -319,4 +386,46 @@ fn name_of(image: &v1::AdoptedImage) -> Option<v1::UploadName> {
 
 fn hash_of(bytes: &[u8]) -> ContentHash {
     ContentHash(Sha256::digest(bytes).into())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{fs::File, process::Command};
+
+    use super::*;
+
+    #[test]
+    fn a_huge_file_and_a_named_pipe_are_not_read() {
+        let dir = tempfile::tempdir().unwrap();
+        let [huge, pipe, fine, absent] = ["huge", "pipe", "fine", "absent"].map(|name| dir.path().join(name));
+        File::create(&huge).unwrap().set_len(2 << 30).unwrap();
+        assert!(Command::new("mkfifo").arg(&pipe).status().unwrap().success());
+        fs::write(&fine, "picture").unwrap();
+
+        let found = [huge, pipe, fine, absent].map(|file| ImageFile::read(&file, UPLOAD_BYTES_MAX).unwrap());
+        let picture = ImageFile::Read(Bytes::from_static(b"picture"));
+        assert_eq!(found, [ImageFile::TooLarge, ImageFile::NotRegular, picture, ImageFile::Missing]);
+    }
+
+    #[test]
+    fn a_file_that_is_not_read_is_reported_with_the_cause() {
+        use ImageFile::{Missing, NotRegular, TooLarge};
+        let (name, _) = UploadName::of_path("/images/im/upl7-11.jpg").unwrap();
+        let picture = || ImageFile::Read(Bytes::from_static(b"picture"));
+        // The numbers count the paths that are too large, without their large size, not regular, and missing.
+        let cases = [
+            (TooLarge, Missing, false, [1, 0, 0, 0]),
+            (Missing, TooLarge, false, [1, 0, 0, 0]),
+            (picture(), TooLarge, true, [0, 1, 0, 0]),
+            (NotRegular, Missing, false, [0, 0, 1, 0]),
+            (NotRegular, picture(), true, [0, 0, 1, 0]),
+            (Missing, Missing, false, [0, 0, 0, 1]),
+        ];
+        for (small, large, is_adopted, counts) in cases {
+            let mut report = AdoptionReport::default();
+            assert_eq!(choose_sizes(name, small, large, &mut report).is_some(), is_adopted, "{report:?}");
+            let lists = [&report.too_large, &report.without_large_size, &report.not_regular, &report.missing];
+            assert_eq!(lists.map(Vec::len), counts, "{report:?}");
+        }
+    }
 }

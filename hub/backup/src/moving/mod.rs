@@ -2,6 +2,7 @@
 
 mod convert;
 pub mod images;
+mod losses;
 pub mod move_in;
 pub mod move_out;
 mod rows_out;

@@ -8,21 +8,24 @@ use std::{
     fs::{self, DirBuilder},
     io,
     os::unix::fs::DirBuilderExt,
-    path::Path,
+    path::{Path, PathBuf},
     time::SystemTime,
 };
 
-use bytes::Bytes;
 use loop_admin::{Admin, AdminError};
 use loop_net::private_file;
 use loop_peer_store::embedded::ImportOptions;
-use loop_proto::v1::import_part::Kind as Part;
+use loop_proto::{
+    ids::ForumKey,
+    v1::{self, import_part::Kind as Part},
+};
 use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
 
 use super::{
     convert::{Findings, convert},
     images::{AdoptionReport, ImageFiles, adopt_images},
+    losses::{Loss, full_list},
 };
 use crate::{
     folder::unreadable,
@@ -35,6 +38,8 @@ const JOURNAL: &str = "journal.json";
 const CONVERTED: &str = "moving.loop";
 /// An import notes here how much of the converted file the hubs have.
 const IMPORT_PROGRESS: &str = "moving.loop.progress";
+/// This has the names of all who lose something, if they are too many to print.
+const LOSSES: &str = "losses.txt";
 const SCRATCH: &str = "converting";
 
 /// What is to be done.
@@ -67,6 +72,12 @@ pub struct MoveInReport {
     pub images: Option<AdoptionReport>,
     /// Messages may show images that have not come over yet.
     pub awaits_images: bool,
+    /// This file has all names of `findings.losses`. There is none if the report prints them all.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub losses_file: Option<PathBuf>,
+    /// These forums of the dump have come over, in this run or an earlier one, and are still here.
+    #[serde(skip)]
+    pub forum_keys: Vec<ForumKey>,
 }
 
 impl MoveInReport {
@@ -92,6 +103,37 @@ struct Journal {
     /// The operator sees this only after the images, which may fail or be interrupted.
     rows: ImportReport,
     has_images: bool,
+    start: Option<Start>,
+}
+
+/// What is noted before the first row is sent. Afterwards, imported forums and accounts look like any others.
+#[derive(Serialize, Deserialize)]
+struct Start {
+    group: u64,
+    /// This was the highest id of a forum in that group. An imported forum gets a higher one, even if it replaces an empty forum.
+    newest_forum: u32,
+    /// These are the keys of the dump's forums, in hex.
+    keys: BTreeSet<String>,
+    /// These accounts of the dump had the address of a confirmed account in that group.
+    merged_accounts: Option<Loss>,
+}
+
+impl Journal {
+    /// Returns the keys of those forums that have come from the dump.
+    fn imported_among(&self, forums: &[v1::ForumInfo]) -> Vec<ForumKey> {
+        let reported: BTreeSet<u32> = self.rows.forums.iter().map(|taken| taken.forum).collect();
+        // The hubs' report lacks the forums of an interrupted run, and its length is limited.
+        let is_complete = self.rows.forums_opened() == Some(reported.len() as u64);
+        let start = self.start.as_ref().filter(|_| !is_complete);
+        let imported = |forum: &v1::ForumInfo| {
+            let key = ForumKey::from_bytes(&forum.key)?;
+            let is_new = start.is_some_and(|start| {
+                forum.forum_id > start.newest_forum && start.keys.contains(&key.to_hex())
+            });
+            (is_new || reported.contains(&forum.forum_id)).then_some(key)
+        };
+        forums.iter().filter_map(imported).collect()
+    }
 }
 
 impl MoveIn<'_> {
@@ -117,8 +159,19 @@ impl MoveIn<'_> {
                 journal = self.convert(source).await?;
             }
             self.check_warnings(&journal.findings)?;
-            self.check_existing_forums(admin).await?;
-            journal.rows = import(admin, &self.work_dir.join(CONVERTED), self.progress).await?;
+            let (forums, _) = admin.forums(None, u32::MAX).await?;
+            let file = self.work_dir.join(CONVERTED);
+            let (keys, accounts) = forums_and_accounts(&file).map_err(|error| unreadable(&file, &error))?;
+            self.check_existing_forums(&forums, &keys)?;
+            if journal.start.as_ref().is_none_or(|start| start.group != group) {
+                let newest_forum = forums.iter().map(|forum| forum.forum_id).max().unwrap_or(0);
+                let keys = keys.into_iter().map(ForumKey::to_hex).collect();
+                let (accounts_here, _) = admin.accounts(u32::MAX, true).await?;
+                let merged_accounts = Loss::of_merged_accounts(&accounts, &accounts_here);
+                journal.start = Some(Start { group, newest_forum, keys, merged_accounts });
+                self.write_journal(&journal)?;
+            }
+            journal.rows = import(admin, &file, self.progress).await?;
             journal.imported_into = Some(group);
             self.write_journal(&journal)?;
         }
@@ -133,8 +186,31 @@ impl MoveIn<'_> {
             images = Some(report);
         }
         let awaits_images = !journal.has_images;
-        let Journal { rows, findings, .. } = journal;
-        Ok(MoveInReport { rows, imported_earlier: is_imported, findings, images, awaits_images })
+        let (forums, _) = admin.forums(None, u32::MAX).await?;
+        let forum_keys = journal.imported_among(&forums);
+        let Journal { rows, mut findings, start, .. } = journal;
+        if let Some(merged) = start.and_then(|start| start.merged_accounts) {
+            findings.left_out.push(merged.what.clone());
+            findings.losses.push(merged);
+        }
+        let losses_file = self.write_losses(&findings)?;
+        Ok(MoveInReport {
+            rows,
+            imported_earlier: is_imported,
+            findings,
+            images,
+            awaits_images,
+            losses_file,
+            forum_keys,
+        })
+    }
+
+    /// Writes the names of all who lose something, if they are too many to print, and returns the file's path.
+    fn write_losses(&self, findings: &Findings) -> Result<Option<PathBuf>, AdminError> {
+        let Some(list) = full_list(&findings.losses) else { return Ok(None) };
+        let file = self.work_dir.join(LOSSES);
+        private_file::replace(&file, list.as_bytes()).map_err(|error| unwritable(&file, &error))?;
+        Ok(Some(file))
     }
 
     fn source(&self) -> Result<String, AdminError> {
@@ -148,6 +224,7 @@ impl MoveIn<'_> {
         made.map_err(|error| unwritable(self.work_dir, &error))?;
         // The old journal must not vouch for a file that is half written.
         self.remove(JOURNAL)?;
+        self.remove(LOSSES)?;
 
         let dump = self.dump.to_owned();
         let options = self.options.clone();
@@ -176,20 +253,20 @@ impl MoveIn<'_> {
     }
 
     /// A second import of a server skips its forums, but would bring back the accounts that have been erased since.
-    async fn check_existing_forums(&self, admin: &Admin) -> Result<(), AdminError> {
+    fn check_existing_forums(
+        &self,
+        forums: &[v1::ForumInfo],
+        keys: &BTreeSet<ForumKey>,
+    ) -> Result<(), AdminError> {
         let has_begun = self.work_dir.join(IMPORT_PROGRESS).exists();
         if has_begun || self.accepts_warnings {
             return Ok(());
         }
-        let (forums, _) = admin.forums(None, u32::MAX).await?;
-        let used: BTreeSet<_> =
-            forums.into_iter().filter(|forum| forum.messages_finished > 0).map(|forum| forum.key).collect();
-        if used.is_empty() {
-            return Ok(());
-        }
-
-        let file = self.work_dir.join(CONVERTED);
-        let existing = count_forums(&file, &used).map_err(|error| unreadable(&file, &error))?;
+        let used = forums.iter().filter(|forum| forum.messages_finished > 0);
+        let existing = used
+            .filter_map(|forum| ForumKey::from_bytes(&forum.key))
+            .filter(|key| keys.contains(key))
+            .count();
         if existing == 0 {
             return Ok(());
         }
@@ -223,14 +300,19 @@ impl MoveIn<'_> {
     }
 }
 
-/// Returns how many forums of a converted file have one of these keys.
-fn count_forums(file: &Path, keys: &BTreeSet<Bytes>) -> io::Result<usize> {
+/// Returns the keys of the forums in a converted file, and its accounts.
+fn forums_and_accounts(file: &Path) -> io::Result<(BTreeSet<ForumKey>, Vec<v1::ImportAccount>)> {
     let mut parts = open(file)?;
-    let mut count = 0;
+    let mut keys = BTreeSet::new();
+    let mut accounts = Vec::new();
     while let Some(part) = parts.next_kind()? {
-        count += usize::from(matches!(part, Part::Forum(forum) if keys.contains(&forum.key)));
+        match part {
+            Part::Forum(forum) => keys.extend(ForumKey::from_bytes(&forum.key)),
+            Part::Account(account) => accounts.push(account),
+            _ => {}
+        }
     }
-    Ok(count)
+    Ok((keys, accounts))
 }
 
 /// Returns the size of a dump and the time of its last change. Those of a folder follow from the files in it.
@@ -249,4 +331,35 @@ fn size_and_time(dump: &Path) -> io::Result<(u64, SystemTime)> {
         }
     }
     Ok((bytes, changed_at))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_forums_that_came_from_the_dump_count_as_imported() {
+        let key = |name: &str| ForumKey::of_name(name.as_bytes());
+        let here = [(1, "refused"), (2, "tea"), (3, "a visitor's"), (4, "coffee")].map(|(forum_id, name)| {
+            v1::ForumInfo { forum_id, key: key(name).0.to_vec().into(), ..Default::default() }
+        });
+        let imported = |forums: u64, reported: &[u32]| {
+            let keys = ["refused", "tea", "coffee"].map(|name| key(name).to_hex()).into();
+            let start = Some(Start { group: 7, newest_forum: 1, keys, merged_accounts: None });
+            let mut journal = Journal { start, ..Journal::default() };
+            journal.rows.add(v1::ImportTotals { forums, ..Default::default() }, String::new(), 0);
+            for &forum_id in reported {
+                journal
+                    .rows
+                    .add_forum(Some(v1::ImportedForum { forum_id, title: String::new() }), usize::MAX);
+            }
+            journal.imported_among(&here)
+        };
+        assert!(imported(2, &[2, 4]) == [key("tea"), key("coffee")]);
+        assert!(
+            imported(2, &[4]) == [key("tea"), key("coffee")],
+            "an interrupted run has imported the first"
+        );
+        assert!(imported(1, &[2]) == [key("tea")], "a visitor has opened the second during the import");
+    }
 }

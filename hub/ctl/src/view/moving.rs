@@ -40,6 +40,7 @@ fn images_left_out(report: &AdoptionReport) -> Vec<String> {
     let items = [
         listed(&report.missing, "Images that messages show, and that have no file"),
         listed(&report.too_large, "Images of more than 1 MiB"),
+        listed(&report.not_regular, "Images that are no regular files, but named pipes, devices or folders"),
         listed(&report.without_large_size, "The large size of images that have more than 2 MiB with it"),
         (report.erased > 0).then(|| format!("Images that have been erased here ({})", report.erased)),
     ];
@@ -67,6 +68,21 @@ impl View for AdoptionReport {
     }
 }
 
+/// Returns an entry of the report with the people and forums that it is about.
+fn with_names(report: &MoveInReport, what: &str) -> String {
+    let Some(loss) = report.findings.losses.iter().find(|loss| loss.what == what) else {
+        return what.to_owned();
+    };
+    let (names, more) = loss.printed_names();
+    let names = clean(&names.join(", "));
+    match &report.losses_file {
+        Some(file) if more > 0 => {
+            format!("{what}. Affected: {names}, and {more} more. {} has the whole list", file.display())
+        }
+        _ => format!("{what}. Affected: {names}"),
+    }
+}
+
 impl View for MoveInReport {
     fn text_within(&self, now_ms: u64, width: Width) -> String {
         let mut text = String::new();
@@ -78,10 +94,11 @@ impl View for MoveInReport {
         }
         text.extend(self.images.as_ref().map(images_taken));
 
+        let named = |what: &String| with_names(self, what);
         let left_out =
-            self.findings.left_out.iter().cloned().chain(self.images.iter().flat_map(images_left_out));
+            self.findings.left_out.iter().map(named).chain(self.images.iter().flat_map(images_left_out));
         text += &section("Left out:", left_out, width);
-        text += &section("Accepted warnings:", self.findings.warnings.iter().cloned(), width);
+        text += &section("Accepted warnings:", self.findings.warnings.iter().map(named), width);
 
         let images = self.awaits_images.then(|| {
             "Bring the images: run this again with --images DIR, where DIR is the old server's images/im"

@@ -3,7 +3,6 @@
 //! Gone through twice: numbers come first in the file, so that the hubs set them apart before the first row.
 
 use std::{
-    borrow::Cow,
     collections::{BTreeMap, BTreeSet},
     fs::{self, File},
     io::{self, BufWriter},
@@ -31,6 +30,7 @@ use super::{
     export::{failed, open},
     format::Table,
     import::LeftOut,
+    losses::{Losses, Party},
     people::{Access, People},
 };
 use crate::{BackendError, Progress};
@@ -121,11 +121,8 @@ struct Contents {
     users: BTreeSet<u32>,
     /// What they were called in their last message, with its number.
     names: BTreeMap<u32, (u32, String)>,
-    left_out: LeftOuts,
+    left_out: Losses,
 }
-
-/// How many rows were left out, by table and reason.
-type LeftOuts = BTreeMap<(Table, &'static str), u64>;
 
 impl Contents {
     fn of(rows: &Snapshot, forums: Vec<ForumId>, mut people: People) -> Result<Self, BackendError> {
@@ -151,6 +148,13 @@ impl Contents {
                 contents.add(rows, row, &people.forums, may_have_password)?;
             }
         }
+        if !has_followed_hubs {
+            // An account also comes over if its owner has never written.
+            rows.each_user(&rows.user_ids()?, |user| {
+                contents.users.extend(account(&user).and_then(Result::ok).map(|account| account.user_id));
+                Ok::<_, BackendError>(())
+            })?;
+        }
         Ok(contents)
     }
 
@@ -161,12 +165,13 @@ impl Contents {
         known: &BTreeMap<ForumKey, Access>,
         mut may_have_password: bool,
     ) -> Result<(), BackendError> {
+        let forum = Party::Forum(row.id);
         let key = HEXLOWER_PERMISSIVE.decode(row.passcode.as_bytes()).ok();
         let Some(key) = key.and_then(|key| ForumKey::from_bytes(&key)) else {
-            self.leave_out(
+            self.left_out.add_one(
                 Table::Forum,
                 "their passcode is no MD5, so nobody could find them by their name",
-                1,
+                forum,
             );
             return Ok(());
         };
@@ -175,9 +180,14 @@ impl Contents {
             // Such a message was written while strangers could not read the forum.
             may_have_password |=
                 is_ciphertext(&message) && !has_recipient(&message) && !self.closed.contains(&key);
+            // The author of a deleted or unfinished message loses nothing.
+            let author =
+                message.author_id.filter(|id| *id > 0 && import::is_shown(&message)).map(Party::User);
             match self.message(message) {
                 Ok(message) => self.count(&message),
-                Err(reason) => self.leave_out(Table::Message, reason, 1),
+                Err(reason) => {
+                    self.left_out.add(Table::Message, reason, 1, author.into_iter().chain([forum]))
+                }
             }
             Ok::<_, BackendError>(())
         })?;
@@ -188,16 +198,24 @@ impl Contents {
         let (whole, mut row) = (row.clone(), import::forum(row));
         row.password_hash = password_hash.or(row.password_hash.take());
         if self.messages == messages && subscribers.is_empty() && row.password_hash.is_none() {
-            self.leave_out(Table::Forum, "there is nothing in them; whoever writes there opens them anew", 1);
+            self.left_out.add_one(
+                Table::Forum,
+                "there is nothing in them; whoever writes there opens them anew",
+                forum,
+            );
             return Ok(());
         }
         if may_have_password && row.password_hash.is_none() {
             row.password_hash = Some(LOST_PASSWORD.to_owned());
-            self.leave_out(Table::Forum, LOCKED, 1);
+            self.left_out.add_one(Table::Forum, LOCKED, forum);
         }
-        self.leave_out(Table::Forum, CUT, u64::from(is_cut(&whole, &row)));
-        let too_many = subscribers.len().saturating_sub(SUBSCRIPTIONS_MAX);
-        self.leave_out(Table::Subscription, "their forum has more than it can have", too_many as u64);
+        if is_cut(&whole, &row) {
+            self.left_out.add_one(Table::Forum, CUT, forum);
+        }
+        for dropped in subscribers.iter().skip(SUBSCRIPTIONS_MAX) {
+            let parties = [forum, Party::User(dropped.user_id)];
+            self.left_out.add(Table::Subscription, "their forum has more than it can have", 1, parties);
+        }
         for subscription in subscribers.iter().filter(|row| row.active) {
             *self.subscriptions.entry(subscription.user_id).or_default() += 1;
         }
@@ -215,7 +233,9 @@ impl Contents {
     }
 
     fn count(&mut self, message: &v1::MessageStored) {
-        self.leave_out(Table::Message, ENCRYPTED, u64::from(is_ciphertext(message)));
+        if is_ciphertext(message) {
+            self.left_out.add_one(Table::Message, ENCRYPTED, Party::Forum(message.forum_id));
+        }
         self.messages += 1;
         let (first, last) = self.numbers.unwrap_or((message.id, message.id));
         self.numbers = Some((first.min(message.id), last.max(message.id)));
@@ -227,24 +247,21 @@ impl Contents {
         }
     }
 
-    fn leave_out(&mut self, table: Table, reason: &'static str, rows: u64) {
-        if rows > 0 {
-            *self.left_out.entry((table, reason)).or_default() += rows;
-        }
-    }
-
-    /// Counts the people who must do something before they can log in or get mail again.
-    fn count_unreachable(&mut self, accounts: &[v1::ImportAccount]) {
+    /// Notes the people who must do something before they can log in or get mail again.
+    fn note_unreachable(&mut self, accounts: &[v1::ImportAccount]) {
         for account in accounts {
+            let user = Party::User(account.user_id);
             let subscriptions = self.subscriptions.remove(&account.user_id).unwrap_or(0);
-            self.leave_out(
-                Table::Subscription,
-                UNCONFIRMED,
-                if account.confirmed { 0 } else { subscriptions },
-            );
-            self.leave_out(Table::User, NO_PASSWORD, account.password_hash.is_empty().into());
+            if !account.confirmed {
+                self.left_out.add(Table::Subscription, UNCONFIRMED, subscriptions, [user]);
+            }
+            if account.password_hash.is_empty() {
+                self.left_out.add_one(Table::User, NO_PASSWORD, user);
+            }
         }
-        self.leave_out(Table::Subscription, NO_ACCOUNT, self.subscriptions.values().sum());
+        for (user, subscriptions) in &self.subscriptions {
+            self.left_out.add(Table::Subscription, NO_ACCOUNT, *subscriptions, [Party::User(*user)]);
+        }
     }
 
     fn write(mut self, rows: &Snapshot, mut out: Out<'_>) -> Result<ForHubs, BackendError> {
@@ -263,7 +280,7 @@ impl Contents {
             without_row.remove(&user.id);
             match account(&user) {
                 Some(Ok(account)) => accounts.push(account),
-                Some(Err(reason)) => self.leave_out(Table::User, reason, 1),
+                Some(Err(reason)) => self.left_out.add_one(Table::User, reason, Party::User(user.id)),
                 None => {}
             }
             out.row(Kind::UserStored(import::user(user)))
@@ -276,7 +293,7 @@ impl Contents {
         }
         out.end_rows()?;
         found.accounts = accounts.len() as u64;
-        self.count_unreachable(&accounts);
+        self.note_unreachable(&accounts);
         for mut account in accounts {
             if account.name.is_empty() {
                 account.name = self.names.remove(&account.user_id).unwrap_or_default().1;
@@ -304,11 +321,7 @@ impl Contents {
         }
         self.sites.into_iter().try_for_each(|sites| out.part(Part::Sites(sites)))?;
         out.end()?;
-        let left = |((table, reason), rows): ((Table, &'static str), u64)| {
-            let (table, reason) = (Some(table.name()), Cow::Borrowed(reason));
-            LeftOut { forum: None, table, rows, line: None, reason }
-        };
-        found.left_out = self.left_out.into_iter().map(left).collect();
+        found.left_out = self.left_out.named(rows)?;
         Ok(found)
     }
 }
@@ -333,7 +346,7 @@ fn is_cut(whole: &v1::ForumStored, taken: &v1::ForumStored) -> bool {
 
 /// The account of a user who has an address; or why there will be none. Without a password, the address may be one that somebody else has
 /// only mentioned: AtomJump keeps those in the same place.
-fn account(user: &v1::UserStored) -> Option<Result<v1::ImportAccount, &'static str>> {
+pub(super) fn account(user: &v1::UserStored) -> Option<Result<v1::ImportAccount, &'static str>> {
     let address = user.email.as_deref().filter(|address| !address.trim().is_empty())?;
     let hash = user.password_hash.as_deref().unwrap_or_default();
     if hash.is_empty() && !user.confirmed {

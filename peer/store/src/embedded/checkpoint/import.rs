@@ -14,15 +14,25 @@ use std::{
 use loop_proto::ids::ForumId;
 
 use super::{
-    super::{EmbeddedBackend, store::Change},
+    super::{
+        EmbeddedBackend,
+        store::{Change, Snapshot},
+    },
     digest::digest,
     dump::{DumpFiles, ImportOptions},
+    for_hubs::account,
     format::Table,
     install::{Watcher, each_row},
+    losses::{Losses, Party, has_something_to_lose, names},
     staging::{FileFailure, Staged, plan},
     values::NOT_UTF8,
 };
 use crate::{BackendError, Digest, InstallError, Progress, Scope, zone::Zone};
+
+const NO_FORUM_ROW: &str = "tbl_layer has no row of their forum";
+const IN_NO_FORUM: &str = "they have to do with no forum that was taken";
+const ADDRESS_TAKEN: &str =
+    "they have to do with no forum that was taken, and another account has their address, whatever its case";
 
 /// A forum that was taken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,12 +58,14 @@ pub struct LeftOut {
     pub line: Option<u64>,
     /// Why.
     pub reason: Cow<'static, str>,
+    /// The people and forums that lose something by it, such as `ann@example.org (user 7)`.
+    pub names: Vec<String>,
 }
 
 impl LeftOut {
     /// Says what was left out and why, for an operator.
     pub fn describe(&self) -> String {
-        let Self { forum, table, rows, line, reason } = self;
+        let Self { forum, table, rows, line, reason, names: _ } = self;
         let what = match (forum, table) {
             (Some(forum), _) => format!("{forum} with {rows} messages"),
             (None, Some(table)) => format!("{rows} rows of {table}"),
@@ -210,7 +222,9 @@ impl EmbeddedBackend {
                 outcome.warnings.extend(notes.warnings.into_iter().map(|warning| (file.clone(), warning)));
                 for ((table, reason), rows) in notes.left_out {
                     let (table, line) = (table.map(Table::name), Some(rows.line));
-                    let left = LeftOut { forum: None, table, rows: rows.count, line, reason };
+                    let names = names(&staged.rows.lock(), rows.parties)
+                        .map_err(|error| FileFailure { file: file.clone(), error: error.into() })?;
+                    let left = LeftOut { forum: None, table, rows: rows.count, line, reason, names };
                     outcome.left_out.push((file.clone(), left));
                 }
             }
@@ -230,8 +244,13 @@ impl EmbeddedBackend {
         outcome: &mut ImportOutcome,
     ) -> Result<(), BackendError> {
         let named = |left| (name.to_owned(), left);
-        let strays = rows_left(Table::Message, dump.strays, "tbl_layer has no row of their forum");
-        outcome.left_out.extend(strays.map(named));
+        if dump.strays > 0 {
+            let rows = dump.rows.lock();
+            let mut strays = Losses::default();
+            let forums = rows.forums_of_stray_messages()?.into_iter().map(Party::Forum);
+            strays.add(Table::Message, NO_FORUM_ROW, dump.strays, forums);
+            outcome.left_out.extend(strays.named(&rows)?.into_iter().map(named));
+        }
         let (mut taken, mut concerned) = (Vec::new(), BTreeSet::new());
         let forums = dump.forums.iter().filter_map(|forum| ForumId::new(*forum));
         for (done, forum) in forums.enumerate() {
@@ -239,12 +258,14 @@ impl EmbeddedBackend {
             let digest = digest::<BackendError>(&dump.rows.lock(), Scope::Forum(forum), || Ok(()))?;
             if let Some(reason) = self.obstacle(forum.get(), dump)? {
                 let (rows, reason) = (digest.messages, reason.into());
+                let names = names(&dump.rows.lock(), [Party::Forum(forum.get())])?;
                 outcome.left_out.push(named(LeftOut {
                     forum: Some(forum),
                     table: None,
                     rows,
                     line: None,
                     reason,
+                    names,
                 }));
                 continue;
             }
@@ -252,13 +273,15 @@ impl EmbeddedBackend {
             taken.push(Imported { forum, digest, users: users.len() as u64 });
             concerned.extend(users);
         }
+        let (accounts, left_out) = sort_other_users(&dump.rows.lock(), &concerned)?;
+        // An import that takes no forum changes nothing.
+        if !taken.is_empty() {
+            concerned.extend(accounts);
+        }
         let forums = taken.iter().map(|imported| imported.forum.get()).collect();
-        self.take(forums, concerned.iter().copied().collect(), dump, watcher)?;
+        self.take(forums, concerned.into_iter().collect(), dump, watcher)?;
         outcome.forums.extend(taken);
-        let users = dump.rows.lock().user_ids()?;
-        let others = users.iter().filter(|user| !concerned.contains(user)).count() as u64;
-        let others = rows_left(Table::User, others, "they have to do with no forum that was taken");
-        outcome.left_out.extend(others.map(named));
+        outcome.left_out.extend(left_out.into_iter().map(named));
         Ok(())
     }
 
@@ -303,8 +326,31 @@ impl EmbeddedBackend {
     }
 }
 
-/// Rows of one table, if there are any.
-fn rows_left(table: Table, rows: u64, reason: &'static str) -> Option<LeftOut> {
-    let table = Some(table.name());
-    (rows > 0).then_some(LeftOut { forum: None, table, rows, line: None, reason: reason.into() })
+/// Returns which users besides the `concerned` ones are taken because they have an account, and what is left out.
+///
+/// An address can have only one account here, and one that was never used must not displace one with messages.
+fn sort_other_users(
+    rows: &Snapshot,
+    concerned: &BTreeSet<u32>,
+) -> Result<(Vec<u32>, Vec<LeftOut>), BackendError> {
+    let (used, others): (Vec<u32>, Vec<u32>) =
+        rows.user_ids()?.into_iter().partition(|id| concerned.contains(id));
+    let mut addresses = BTreeSet::new();
+    rows.each_user(&used, |user| {
+        addresses.extend(account(&user).and_then(Result::ok).map(|account| account.email));
+        Ok::<_, BackendError>(())
+    })?;
+
+    let mut accounts = Vec::new();
+    let mut losses = Losses::default();
+    rows.each_user(&others, |user| {
+        let party = Party::User(user.id);
+        match account(&user).and_then(Result::ok).map(|account| addresses.insert(account.email)) {
+            Some(true) => accounts.push(user.id),
+            Some(false) => losses.add_one(Table::User, ADDRESS_TAKEN, party),
+            None => losses.add(Table::User, IN_NO_FORUM, 1, has_something_to_lose(&user).then_some(party)),
+        }
+        Ok::<_, BackendError>(())
+    })?;
+    Ok((accounts, losses.named(rows)?))
 }

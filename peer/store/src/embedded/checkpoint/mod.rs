@@ -12,6 +12,7 @@ mod import;
 mod install;
 mod lexer;
 mod lock;
+mod losses;
 mod people;
 mod reader;
 mod rows;

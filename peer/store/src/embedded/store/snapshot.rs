@@ -138,6 +138,13 @@ impl Snapshot {
         self.connection.query_row(sql, [], |row| rows::unsigned(row, 0)).map_err(failed)
     }
 
+    /// Returns the forums that have messages but no row of their own, ascending.
+    pub fn forums_of_stray_messages(&self) -> Result<Vec<u32>, BackendError> {
+        let sql = "SELECT DISTINCT int_layer_id FROM tbl_ssshout \
+                   WHERE int_layer_id NOT IN (SELECT int_layer_id FROM tbl_layer)";
+        self.ids(sql, [])
+    }
+
     /// All users' ids, ascending.
     pub fn user_ids(&self) -> Result<Vec<u32>, BackendError> {
         self.ids("SELECT int_user_id FROM tbl_user", [])

@@ -1,21 +1,24 @@
 //! Verifies a folder against its `SHA256SUMS`, which `hubctl backup` writes last.
 
 use std::{
-    fs::{self, File},
+    fs::File,
     io::{self, Read},
     path::Path,
 };
 
 use data_encoding::HEXLOWER;
-use loop_net::settings::decode_lossy;
+use loop_net::{paths, settings::decode_lossy};
 use sha2::{Digest, Sha256};
 
-use super::compression::invalid;
+use super::{compression::invalid, files::is_special};
 
 /// The list of checksums.
 pub const SUMS: &str = "SHA256SUMS";
 /// The description of a backup. It is the last file of the list.
 pub const CONTENTS: &str = "backup.json";
+
+/// This is enough for the checksums of two million files.
+const SUMS_BYTES_MAX: u64 = 256 << 20;
 
 const REMEDY: &str = "take it from another copy, or import the other files one by one";
 
@@ -23,8 +26,13 @@ const REMEDY: &str = "take it from another copy, or import the other files one b
 pub fn verify(folder: &Path, expected: fn(&Path) -> bool) -> io::Result<()> {
     let is_backup = folder.join(CONTENTS).exists();
     let damaged_list = || invalid(format!("{SUMS} is damaged: {REMEDY}"));
-    let sums = match fs::read(folder.join(SUMS)) {
+    let list = folder.join(SUMS);
+    if is_special(&list) {
+        return Err(invalid(format!("{SUMS} is no regular file: {REMEDY}")));
+    }
+    let sums = match paths::read(&list, SUMS_BYTES_MAX) {
         Ok(sums) => decode_lossy(&sums).map_err(|_| damaged_list())?,
+        Err(error) if error.kind() == io::ErrorKind::InvalidData => return Err(damaged_list()),
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
         Err(_) if is_backup => return Err(invalid(format!("{SUMS} of this backup is missing: {REMEDY}"))),
         Err(_) => return Ok(()),
@@ -48,6 +56,9 @@ pub fn verify(folder: &Path, expected: fn(&Path) -> bool) -> io::Result<()> {
 }
 
 fn sha256(path: &Path) -> io::Result<String> {
+    if is_special(path) {
+        return Err(io::Error::other("it is no regular file"));
+    }
     let (mut file, mut hash, mut buffer) = (File::open(path)?, Sha256::new(), [0; 16 << 10]);
     loop {
         match file.read(&mut buffer)? {

@@ -57,6 +57,9 @@ impl DumpFiles {
         let mut entries: Vec<PathBuf> = entries.collect::<io::Result<_>>().map_err(failed)?;
         entries.sort();
         for entry in entries.iter().filter(|entry| is_dump(entry)) {
+            if is_special(&folder.join(entry)) {
+                return Err((name.join(entry), invalid("it is no regular file: move it out of the folder")));
+            }
             self.add_file(&folder.join(entry), &name.join(entry), is_unpacked)?;
         }
         Ok(())
@@ -97,6 +100,11 @@ impl Drop for DumpFiles {
     }
 }
 
+/// Returns whether this is a named pipe, a device or a socket. Reading one might never end, so it is read only if the operator names it.
+pub(super) fn is_special(path: &Path) -> bool {
+    fs::metadata(path).is_ok_and(|found| !found.is_file() && !found.is_dir())
+}
+
 /// The file's name in lower case, without the ending of its compression.
 fn plain_name(path: &Path) -> String {
     let name = path.file_name().unwrap_or_default().to_string_lossy().to_lowercase();
@@ -115,4 +123,32 @@ fn is_dump(path: &Path) -> bool {
 
 fn is_worth_unpacking(path: &Path) -> bool {
     is_dump(path) || path.ends_with(SUMS) || path.ends_with(CONTENTS)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{fs::File, process::Command};
+
+    use super::*;
+
+    fn refusal(folder: &Path) -> String {
+        let (_, error) = DumpFiles::list(folder, folder.join("unpacked")).err().unwrap();
+        error.to_string()
+    }
+
+    #[test]
+    fn a_named_pipe_in_a_folder_is_refused_unread() {
+        for name in ["server.sql", SUMS] {
+            let dir = tempfile::tempdir().unwrap();
+            assert!(Command::new("mkfifo").arg(dir.path().join(name)).status().unwrap().success());
+            assert!(refusal(dir.path()).contains("is no regular file"), "{name}");
+        }
+    }
+
+    #[test]
+    fn a_huge_list_of_checksums_is_refused_unread() {
+        let dir = tempfile::tempdir().unwrap();
+        File::create(dir.path().join(SUMS)).unwrap().set_len(2 << 30).unwrap();
+        assert!(refusal(dir.path()).contains("SHA256SUMS is damaged"));
+    }
 }

@@ -12,6 +12,7 @@ use super::{
         super::store::Change,
         format::Table,
         lexer::Stop,
+        losses::Party,
         values::{self, NOT_UTF8, Value},
     },
     layout::{Columns, arrange_by_position},
@@ -64,12 +65,14 @@ pub struct Schema {
 }
 
 /// Rows that were left out for one reason.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Omitted {
     /// How many; of a table that is not known, how many statements.
     pub count: u64,
     /// The line of the first.
     pub line: u64,
+    /// The users and forums whose rows they are, as far as their ids can be read.
+    pub parties: BTreeSet<Party>,
 }
 
 /// What there is to say about a file after reading it.
@@ -92,7 +95,20 @@ impl FileNotes {
         reason: impl Into<Cow<'static, str>>,
         line: u64,
     ) {
-        self.left_out.entry((table, reason.into())).or_insert(Omitted { count: 0, line }).count += 1;
+        self.leave_out_of(None, table, reason.into(), line);
+    }
+
+    fn leave_out_of(
+        &mut self,
+        party: Option<Party>,
+        table: Option<Table>,
+        reason: Cow<'static, str>,
+        line: u64,
+    ) {
+        let first = Omitted { count: 0, line, parties: BTreeSet::new() };
+        let omitted = self.left_out.entry((table, reason)).or_insert(first);
+        omitted.count += 1;
+        omitted.parties.extend(party);
     }
 
     pub(super) fn warn(&mut self, warning: &str) {
@@ -188,6 +204,7 @@ impl<'a, S: RowSink> Collector<'a, S> {
                 Value::Null | Value::Number(_) => {}
             }
         }
+        let party = party_of(table, &values);
         match values::row(table, &mut values, self.options.zone) {
             Ok(Some(row)) if !self.sink.add(&row)? => {
                 if table != Table::Subscription {
@@ -203,7 +220,7 @@ impl<'a, S: RowSink> Collector<'a, S> {
                 if reason.ends_with(NOT_UTF8) {
                     reason.push_str(EXPORT_AS_UTF8);
                 }
-                self.notes.leave_out(Some(table), reason, line);
+                self.notes.leave_out_of(party, Some(table), reason.into(), line);
             }
         }
         Ok(())
@@ -262,6 +279,22 @@ impl<'a, S: RowSink> Collector<'a, S> {
             repaired = again;
         }
         Some(repaired)
+    }
+}
+
+/// Returns who would lose this row: the user for a user or a subscription, and otherwise the forum.
+fn party_of(table: Table, values: &[Value]) -> Option<Party> {
+    let id = |column: &str| -> Option<u32> {
+        match values.get(table.columns().iter().position(|name| *name == column)?)? {
+            Value::Number(digits) => digits.parse().ok(),
+            Value::Bytes(digits) => std::str::from_utf8(digits).ok()?.parse().ok(),
+            Value::Null => None,
+        }
+    };
+    match table {
+        Table::User | Table::Subscription => id("int_user_id").map(Party::User),
+        Table::Forum | Table::Message => id("int_layer_id").map(Party::Forum),
+        Table::Session => None,
     }
 }
 
