@@ -44,9 +44,10 @@ const WRITTEN: [&str; 4] = [SQL, "images", PASSWORDS, BACKUP];
 
 const WIDER_COLUMNS: &str = "\
 -- AtomJump's columns cannot hold emoji or long messages. Its PHP works as before with these.
-ALTER TABLE tbl_ssshout CONVERT TO CHARACTER SET utf8mb4 COLLATE utf8mb4_bin,
-    MODIFY var_shouted TEXT, MODIFY var_shouted_processed TEXT;
-ALTER TABLE tbl_layer CONVERT TO CHARACTER SET utf8mb4 COLLATE utf8mb4_bin;
+ALTER TABLE tbl_ssshout CONVERT TO CHARACTER SET utf8mb4 COLLATE utf8mb4_bin, MODIFY var_shouted_processed MEDIUMTEXT;
+-- The PHP compares these two with each new post. In utf8mb4, that would fail for a post with an emoji.
+ALTER TABLE tbl_ssshout MODIFY var_shouted BLOB, MODIFY var_username VARCHAR(255) CHARACTER SET utf8;
+ALTER TABLE tbl_layer CONVERT TO CHARACTER SET utf8mb4 COLLATE utf8mb4_bin, MODIFY var_title TEXT;
 ALTER TABLE tbl_user CONVERT TO CHARACTER SET utf8mb4 COLLATE utf8mb4_bin;
 ";
 
@@ -104,6 +105,9 @@ struct Writer<'a> {
     job: &'a MoveOut<'a>,
     report: MoveOutReport,
     users: BTreeSet<u32>,
+    /// The backup has the files of these images. Sorted.
+    stored_images: &'a [UploadName],
+    /// The messages that were written show these images.
     images: BTreeSet<UploadName>,
     /// These are the lines of [`PASSWORDS`].
     passwords: String,
@@ -144,10 +148,12 @@ impl MoveOut<'_> {
             time_zone: self.zone.to_string(),
             ..Default::default()
         };
+        let stored_images = images_in(dir)?;
         let mut writer = Writer {
             job: self,
             report,
             users: BTreeSet::new(),
+            stored_images: &stored_images,
             images: BTreeSet::new(),
             passwords: String::new(),
         };
@@ -155,6 +161,15 @@ impl MoveOut<'_> {
         writer.write_images()?;
         Ok(MoveOutReport { published_left_out: backup.files.published, lacks: backup.lacks, ..writer.report })
     }
+}
+
+/// Returns the names of the images in a backup, sorted.
+fn images_in(backup: &Path) -> Result<Vec<UploadName>, AdminError> {
+    let entries = read_index(backup)?.unwrap_or_default();
+    let names = entries.iter().filter_map(|entry| UploadName::of_path(&entry.path));
+    let mut names: Vec<UploadName> = names.map(|(name, _)| name).collect();
+    names.sort_unstable();
+    Ok(names)
 }
 
 impl Writer<'_> {
@@ -194,6 +209,7 @@ impl Writer<'_> {
             with_private: self.job.with_private,
             zone: self.job.zone,
             password_hash,
+            stored_images: self.stored_images,
             ..Default::default()
         };
         let mut damage = None;

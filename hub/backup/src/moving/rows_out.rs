@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use loop_atomjump::{import::is_shown, unreadable::is_ciphertext};
 use loop_peer_store::zone::Zone;
 use loop_proto::{
-    uploads::UploadName,
+    uploads::{UploadName, Variant, without_mount},
     v1::{self, fact::Kind as Row},
 };
 
@@ -17,15 +17,22 @@ const NOBODY: &str = "0.0.0.0";
 /// No password has this hash. AtomJump would give an account without one to whoever asks first.
 pub const NO_PASSWORD: &str = "-";
 
+const QUOTES: [char; 2] = ['"', '\''];
+/// Hubs and AtomJump begin every link in a message's text like this.
+const LINK_START: &str = "<a target=\"_blank\" href=\"";
+const PAYMENT_SCRIPT: &str = "/p2p-payment.php?";
+
 /// Filters the rows of one forum, and notes what it has seen.
 #[derive(Default)]
-pub struct ForumFilter {
+pub struct ForumFilter<'a> {
     /// The operator has asked for private messages and closed forums.
     pub with_private: bool,
     /// AtomJump's database has its dates in this zone.
     pub zone: Zone,
     /// A closed forum gets this as the hash of its password.
     pub password_hash: Option<String>,
+    /// The hubs have the files of these images. Sorted.
+    pub stored_images: &'a [UploadName],
     pub taken: u64,
     pub left_out: u64,
     /// The messages that are taken show these.
@@ -34,7 +41,7 @@ pub struct ForumFilter {
     pub users: BTreeSet<u32>,
 }
 
-impl ForumFilter {
+impl ForumFilter<'_> {
     /// Returns the row as the AtomJump server gets it, if it gets it. Users are written apart from their forums.
     pub fn pass(&mut self, row: Row) -> Option<Row> {
         let is_withheld = self.password_hash.is_some() && !self.with_private;
@@ -49,7 +56,7 @@ impl ForumFilter {
                         subscribers_limit: None,
                         ..forum
                     },
-                    false => forum,
+                    false => v1::ForumStored { title: with_character_references(&forum.title), ..forum },
                 };
                 self.users.extend(forum.group_user_id);
                 Some(Row::ForumStored(v1::ForumStored { password_hash, ..forum }))
@@ -76,6 +83,9 @@ impl ForumFilter {
         self.users.extend(message.author_id.into_iter().chain(message.whisper_to_id));
         let shown = UploadName::each_in(&message.text).chain(UploadName::each_in(&message.html));
         self.images.extend(shown.map(|(name, _)| name));
+        // AtomJump's pages do not show the text. It stays as it was typed, for a later `move-in`.
+        message.html = standalone_markup(&message.html, self.stored_images);
+        message.author_name = with_character_references(&message.author_name);
         for address in [&mut message.author_address, &mut message.whisper_to_address] {
             if address.starts_with(SESSION_ADDRESS) {
                 NOBODY.clone_into(address);
@@ -83,6 +93,68 @@ impl ForumFilter {
         }
         message
     }
+}
+
+/// Returns a message's markup in a form that an AtomJump server shows right, without the hubs.
+fn standalone_markup(markup: &str, stored_images: &[UploadName]) -> String {
+    with_character_references(&with_relative_images(&without_payment_links(markup), stored_images))
+}
+
+/// Turns the link that "pay 5 dollars" has become back into these words.
+///
+/// AtomJump has a script of the same name. But that one pays the user in the link, and shows their e-mail address to any visitor.
+fn without_payment_links(markup: &str) -> String {
+    let mut parts = markup.split(LINK_START);
+    let mut out = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        let (address, rest) = part.split_once("\">").unwrap_or_default();
+        let says_pay = rest.get(..4).is_some_and(|word| word.eq_ignore_ascii_case("pay "));
+        if says_pay && address.contains(PAYMENT_SCRIPT) {
+            out.push_str(&rest.replacen("</a>", "", 1));
+        } else {
+            out.extend([LINK_START, part]);
+        }
+    }
+    out
+}
+
+/// Makes the addresses of the images that move out relative, and links them to their large size. AtomJump's chat page is beside its
+/// folder `images`, on any host and under any path.
+fn with_relative_images(markup: &str, stored_images: &[UploadName]) -> String {
+    let mut out = String::with_capacity(markup.len());
+    for piece in markup.split_inclusive(QUOTES) {
+        let value = piece.trim_end_matches(QUOTES);
+        let before = out.strip_suffix(QUOTES).unwrap_or_default();
+        let path = match stored_image(value, stored_images) {
+            Some((name, size)) if before.ends_with(" src=") => name.path(size),
+            Some((name, _)) if before.ends_with(" href=") => name.path(Variant::Large),
+            _ => {
+                out.push_str(piece);
+                continue;
+            }
+        };
+        out.extend([path.trim_start_matches('/'), &piece[value.len()..]]);
+    }
+    out
+}
+
+/// Returns the image at this address, if the hubs have it. Any other image may be another server's.
+fn stored_image(address: &str, stored_images: &[UploadName]) -> Option<(UploadName, Variant)> {
+    let path = without_mount(address.split(['?', '#']).next()?)?;
+    UploadName::of_path(path).filter(|(name, _)| stored_images.binary_search(name).is_ok())
+}
+
+/// Writes each character beyond U+FFFF as `&#…;`. AtomJump connects to its database in three-byte UTF-8, which turns these into `?`.
+fn with_character_references(markup: &str) -> String {
+    let mut out = String::with_capacity(markup.len());
+    for character in markup.chars() {
+        if character > '\u{ffff}' {
+            out.push_str(&format!("&#{};", u32::from(character)));
+        } else {
+            out.push(character);
+        }
+    }
+    out
 }
 
 /// Returns the row of a user. Whoever has an account gets it back by "Forgot your password?".
@@ -132,5 +204,70 @@ mod tests {
                 assert!(!row.author_address.starts_with("192.") && !row.whisper_to_address.starts_with("192."));
             }
         }
+    }
+
+    const STORED: [UploadName; 2] = [UploadName { user: 0, number: 5 }, UploadName { user: 7, number: 1 }];
+
+    #[test]
+    #[rustfmt::skip]
+    fn markup_needs_neither_the_hubs_nor_four_byte_characters() {
+        for (here, there) in [
+            (
+                r#"<a target="_blank" href="https://hub/images/im/upl7-1_HI.jpg"><img src="https://hub/images/im/upl7-1.jpg" border="0"></a>"#,
+                r#"<a target="_blank" href="images/im/upl7-1_HI.jpg"><img src="images/im/upl7-1.jpg" border="0"></a>"#,
+            ),
+            ("it's <img src='http://old:81/chat/images/im/upl-5.jpg'  border='0'>", "it's <img src='images/im/upl-5.jpg'  border='0'>"),
+            ("<a href='http://hub/images/im/upl7-1.jpg?v=2'>Expand</a>", "<a href='images/im/upl7-1_HI.jpg'>Expand</a>"),
+            (
+                r#"<a target="_blank" href="http://hub/p2p-payment.php?user_id=7&amount=5">Pay 5 dollars</a> to <a target="_blank" href="http://a.example">a</a>"#,
+                r#"Pay 5 dollars to <a target="_blank" href="http://a.example">a</a>"#,
+            ),
+            (
+                r#"<a href='#' onclick='whisper("0.0.0.0:7", "Ann 🌹", true, ""); return false;'>Ann 🌹</a>:&nbsp;𠮷"#,
+                r#"<a href='#' onclick='whisper("0.0.0.0:7", "Ann &#127801;", true, ""); return false;'>Ann &#127801;</a>:&nbsp;&#134071;"#,
+            ),
+            ("hi <em title='Reaction of 7'>👍🏽 1</em>", "hi <em title='Reaction of 7'>&#128077;&#127997; 1</em>"),
+            ("\u{ffff}\u{10000}", "\u{ffff}&#65536;"),
+        ] {
+            assert_eq!(standalone_markup(here, &STORED), there);
+            assert_eq!(standalone_markup(there, &STORED), there, "a second move changes nothing");
+        }
+    }
+
+    #[test]
+    fn other_markup_stays_as_it_is() {
+        for markup in [
+            "",
+            "Grüße ❤ &amp;#128077;",
+            "<img src='https://other.example/images/im/upl7-2.jpg'>",
+            "<img src='https://other.example/tea.jpg?like=/images/im/upl7-1.jpg'>",
+            "<i title='http://hub/images/im/upl7-1.jpg'>x</i>",
+            r#"<a target="_blank" href="https://other.example/p2p-payment.php?user_id=7">Expand</a>"#,
+            r#"<a target="_blank" href="http://cut.example/ima"#,
+        ] {
+            assert_eq!(standalone_markup(markup, &STORED), markup);
+        }
+    }
+
+    #[test]
+    fn titles_names_and_markup_are_converted_but_texts_are_not() {
+        let mut filter = ForumFilter { stored_images: &STORED, ..Default::default() };
+        let forum =
+            |title: &str| Row::ForumStored(v1::ForumStored { title: title.into(), ..Default::default() });
+        assert_eq!(filter.pass(forum("Roses 🌹")), Some(forum("Roses &#127801;")));
+
+        let message = |name: &str, html: &str| {
+            Row::MessageStored(v1::MessageStored {
+                active: true,
+                status: v1::MessageStatus::Final.into(),
+                author_name: name.into(),
+                text: "🌹: ".into(),
+                html: html.into(),
+                ..Default::default()
+            })
+        };
+        let passed = filter.pass(message("🌹", "🌹: <img src='http://hub/images/im/upl7-1.jpg'>"));
+        assert_eq!(passed, Some(message("&#127801;", "&#127801;: <img src='images/im/upl7-1.jpg'>")));
+        assert_eq!(filter.images, BTreeSet::from([STORED[1]]), "its file moves out too");
     }
 }
