@@ -50,8 +50,7 @@ pub fn select(
         Candidate { item: Item::File(file.hash), bytes: file.size, is_needed: state.archives_file(file) }
     });
 
-    let mut salvaged = Salvaged::default();
-    salvaged.forked_at_ms = generation.head.forked_at_ms;
+    let mut salvaged = Salvaged { forked_at_ms: generation.head.forked_at_ms, ..Salvaged::default() };
     for item in within(room, forums.chain(files).collect()) {
         match item {
             Item::Forum(forum) => salvaged.forums.insert(forum),

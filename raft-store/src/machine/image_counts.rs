@@ -112,5 +112,5 @@ pub(super) fn if_shown(state: &HubState, found: &v1::NamingMessage) -> Option<(M
     let known = state.known_messages(forum.id).filter(|known| known.is_complete());
     let is_deleted = state.tombstones.has_message(forum.key, id)
         || known.is_some_and(|known| known.with_ids(id..=id).next().is_none());
-    Some((MessageId::new(id)?, forum.id)).filter(|_| !is_deleted)
+    (!is_deleted).then_some((MessageId::new(id)?, forum.id))
 }

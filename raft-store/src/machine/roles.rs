@@ -69,7 +69,7 @@ impl HubState {
     pub fn bot(&self, site: Scope, session_id: &str) -> Option<&v1::SiteBot> {
         // Every write asks, and few sessions begin like a bot's.
         self.sites
-            .site(Some(site).filter(|_| session_id.starts_with(bots::KEY_PREFIX))?)?
+            .site(session_id.starts_with(bots::KEY_PREFIX).then_some(site)?)?
             .bots
             .iter()
             .find(|bot| bot.session_id == session_id)

@@ -185,7 +185,12 @@ impl Module {
             is_ours && is_start && code[at + 1] == "::"
         });
         starts.map(move |at| {
-            let rest = code[at + 1..].chunks_exact(2).take_while(|pair| pair[0] == "::").map(|pair| &pair[1]);
+            let rest = code[at + 1..]
+                .as_chunks::<2>()
+                .0
+                .iter()
+                .take_while(|pair| pair[0] == "::")
+                .map(|pair| &pair[1]);
             [&code[at]].into_iter().chain(rest).cloned().collect()
         })
     }

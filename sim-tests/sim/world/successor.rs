@@ -51,10 +51,8 @@ impl World {
     pub(super) fn recover(&mut self, sources: &[usize], history: Option<String>) -> Result<String> {
         let key_file = self.folder.path().join("key");
         fs::write(&key_file, recovery_key().expose())?;
-        let mut request = Request::default();
-        request.yes = true;
-        request.history = history;
-        request.peers = sources.iter().map(|peer| self.peers[*peer].folder.clone()).collect();
+        let peers = sources.iter().map(|peer| self.peers[*peer].folder.clone()).collect();
+        let request = Request { yes: true, history, peers, ..Request::default() };
 
         let hub = &self.hubs[0];
         fs::create_dir_all(&hub.folder)?;

@@ -154,11 +154,9 @@ impl Fnv {
     /// Takes in bytes and their count.
     pub fn add(&mut self, bytes: &[u8]) {
         self.number(bytes.len() as u64);
-        let mut words = bytes.chunks_exact(8);
-        for word in words.by_ref() {
-            self.number(u64::from_le_bytes(word.try_into().expect("eight bytes")));
-        }
-        words.remainder().iter().for_each(|byte| self.number(u64::from(*byte)));
+        let (words, rest) = bytes.as_chunks::<8>();
+        words.iter().for_each(|word| self.number(u64::from_le_bytes(*word)));
+        rest.iter().for_each(|byte| self.number(u64::from(*byte)));
     }
 }
 

@@ -288,7 +288,7 @@ impl Accounts {
         };
         let Some(password) = password else { return Ok(Outcome::IncorrectPassword) };
         // Whoever has an account already is called as it is.
-        let name = Some(&options.name).filter(|_| opens);
+        let name = opens.then_some(&options.name);
         let log_in = v1::LogIn {
             session_id: visit.session_id.clone(),
             email: address.to_owned(),

@@ -80,7 +80,7 @@ pub(super) async fn info(
             forum: forum.map(|forum| forum.name.clone()).unwrap_or_default(),
             user_id,
             // The name that a guest has typed must not stand beside their heir's mark.
-            name: Some(question.name).filter(|_| question.user_id == user_id).unwrap_or_else(known),
+            name: if question.user_id == user_id { question.name } else { known() },
             answered: conversation.is_answered(),
             guest_id: if conversation.user_id == user_id { 0 } else { conversation.user_id },
             page: conversation.page,

@@ -87,7 +87,7 @@ impl<'a, P: Fn(PeerId) -> Option<Position>> Sight<'a, P> {
     /// Where a peer is that may still come.
     fn known(&self, peer: PeerId) -> Option<Position> {
         let seen = (self.position)(peer).unwrap_or(Position { cursor: 0, is_here: false });
-        Some(seen).filter(|_| !self.state.is_removed(peer))
+        (!self.state.is_removed(peer)).then_some(seen)
     }
 
     fn through(&self, peers: impl Iterator<Item = PeerId>) -> u64 {

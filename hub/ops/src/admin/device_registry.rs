@@ -219,11 +219,12 @@ pub(super) fn roster<'a>(entries: impl IntoIterator<Item = &'a Arc<Entry>>) -> R
     for entry in entries {
         match &entry.value {
             Value::Device(record) => {
-                let mut standing = Standing::default();
-                standing.name = (!record.name.is_empty()).then(|| Line::fit(&record.name));
-                (standing.is_banned, standing.ban_changed_at_ms) =
-                    (record.is_banned, record.ban_changed_at_ms);
-                standing.ban_proof = ban_proof(record, record.ban_changed_at_ms).filter(|_| record.is_banned);
+                let standing = Standing {
+                    name: (!record.name.is_empty()).then(|| Line::fit(&record.name)),
+                    is_banned: record.is_banned,
+                    ban_changed_at_ms: record.ban_changed_at_ms,
+                    ban_proof: ban_proof(record, record.ban_changed_at_ms).filter(|_| record.is_banned),
+                };
                 roster.devices.extend(record.key[..].try_into().ok().map(|key| (DeviceId(key), standing)));
             }
             Value::Paper(record) if record.is_delisted => {

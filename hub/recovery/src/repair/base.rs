@@ -94,7 +94,7 @@ impl<'a> Sources<'a> {
         let state = std::mem::replace(&mut stored.state, HubState::new(Bounds::STANDARD));
         let anchor = anchor_of(&state, self.config.hub.hub_id).map(|anchor| anchor.id);
         // A hub whose log was lost altogether has founded a new group by now.
-        let own_group = Some(stored.identity.group).filter(|_| anchor.is_some() || !state.is_founded());
+        let own_group = (anchor.is_some() || !state.is_founded()).then_some(stored.identity.group);
         let mut groups = own_group
             .into_iter()
             .chain(self.notes.iter().map(|notes| notes.group))
@@ -258,7 +258,7 @@ impl<'a> Sources<'a> {
             let folders: Vec<&Path> = databases.filter_map(|database| database.path.parent()).collect();
             let images = files::leave_images_to_others(state, anchor, &folders)? + unknown_images;
             if forums + images > 0 {
-                *lost_end = Some(recovery).filter(|_| is_own && state.level() >= level::RELEASE_0_3);
+                *lost_end = (is_own && state.level() >= level::RELEASE_0_3).then_some(recovery);
                 report.lost(lost_elsewhere(forums, images, lost_end.is_some()));
             }
         }

@@ -51,7 +51,7 @@ impl Pages {
             .map(|at| read(self.database.as_ref(), at));
         logged.chain(stored).flatten().filter(|page: &Page| page[0] == TABLE_LEAF).flat_map(|page| {
             let number = |bytes: &[u8]| usize::from(u16::from_be_bytes([bytes[0], bytes[1]]));
-            let cells = page[8..].chunks_exact(2).take(number(&page[3..]));
+            let cells = page[8..].as_chunks::<2>().0.iter().take(number(&page[3..]));
             cells.filter_map(|at| self.row(page.get(number(at)..)?)).collect::<Vec<_>>()
         })
     }
