@@ -170,7 +170,9 @@ impl Planner<'_> {
             };
             let with_passed = |one: &DrainingView| (one.peer, one.passed.max(one.since_record));
             let gone = |peer: &usize| !self.view.peers[*peer].connected && *peer != forum.primary;
-            let serving = forum.serving.iter().copied().filter(gone).map(|peer| (peer, 0));
+            // A copy that is on its way needs the place of the one that it replaces, or it could not begin to serve.
+            let is_spare = |peer: &usize| gone(peer) && !forum.is_replaced(*peer);
+            let serving = forum.serving.iter().copied().filter(is_spare).map(|peer| (peer, 0));
             let key = |(peer, _): &(usize, u64)| (self.view.peers[*peer].standing, *peer);
             let least = idle(false).map(with_passed).min_by_key(key).or_else(|| serving.min_by_key(key));
             // A donor may have what no other copy has: it goes last, and only if there can be no second live copy otherwise.
