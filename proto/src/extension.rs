@@ -13,7 +13,7 @@ const PREFIX: [u8; 16] = [0; 16];
 pub const REMINDERS_LEVEL: u32 = 31;
 /// The feature level that the commands of `moves.proto` and `secrets.proto`, and the extras of sites, need.
 pub const MOVES_LEVEL: u32 = 32;
-/// The feature level that a forum's claim and a site's rule for new forums need.
+/// The feature level that a forum's claim and a site's rules for new forums need.
 pub const SAFE_DEFAULTS_LEVEL: u32 = 33;
 /// One command restores the details of at most so many forums, and of as many accounts.
 pub const DETAILS_MAX: usize = 500;
@@ -25,14 +25,14 @@ pub const fn is_carrier(change: &v1::ChangeSites) -> bool {
     change.scope.len() > PREFIX.len()
 }
 
-fn limits_new_forums(extras: Option<&v1::SiteExtras>) -> bool {
-    extras.is_some_and(|extras| extras.only_team_opens_forums)
+fn has_rules_for_new_forums(extras: Option<&v1::SiteExtras>) -> bool {
+    extras.is_some_and(|extras| extras.only_team_opens_forums || !extras.prefixes.is_empty())
 }
 
 /// Returns whether details have a field that hubs read only from [`SAFE_DEFAULTS_LEVEL`] on.
 fn has_safe_defaults(details: &v1::Details) -> bool {
-    details.forums.iter().any(|forum| forum.is_claimed)
-        || details.sites.iter().any(|site| limits_new_forums(site.extras.as_ref()))
+    details.forums.iter().any(|forum| forum.is_claimed || forum.is_moved_in)
+        || details.sites.iter().any(|site| has_rules_for_new_forums(site.extras.as_ref()))
 }
 
 impl Command {
@@ -41,10 +41,11 @@ impl Command {
         // `needed_level` does not decode the scope. So the command that carries this one states the level.
         let expected_version = match &self {
             Self::RestoreDetails(details) if has_safe_defaults(details) => SAFE_DEFAULTS_LEVEL.into(),
-            Self::ChangeSiteWithExtras(change) if limits_new_forums(change.extras.as_ref()) => {
+            Self::ChangeSiteWithExtras(change) if has_rules_for_new_forums(change.extras.as_ref()) => {
                 SAFE_DEFAULTS_LEVEL.into()
             }
             Self::NotePeers(_) | Self::Configure(_) => SAFE_DEFAULTS_LEVEL.into(),
+            Self::Remind(remind) if remind.is_moving_in.is_some() => SAFE_DEFAULTS_LEVEL.into(),
             Self::Remind(_) => REMINDERS_LEVEL.into(),
             Self::RestoreDetails(_)
             | Self::AdoptImages(_)

@@ -63,6 +63,17 @@ impl Scope {
     }
 }
 
+/// Returns why a text cannot be a site's prefix, which is the beginning of the names of its future forums.
+pub fn check_prefix(prefix: &str) -> Result<(), &'static str> {
+    let is_odd = |letter: char| letter.is_whitespace() || letter.is_control() || letter == '*';
+    if !(2..=64).contains(&prefix.len()) || prefix.contains(is_odd) {
+        return Err(
+            "a prefix is the plain beginning of names, such as shop_. It has 2 to 64 bytes, and no space or *",
+        );
+    }
+    Ok(())
+}
+
 /// Whether a page's origin is among those that a site allows. An empty list allows all.
 pub fn allows_origin(allowed: &[String], origin: &str) -> bool {
     let fits = |pattern: &String| match pattern.split_once('*') {

@@ -35,9 +35,11 @@ pub use make::{
     room::{OwnHub, room_for_anchor},
 };
 pub use moving::{
+    changes::{Changes, Counts},
     images::{AdoptionReport, ImageFiles, adopt_images, belong_to_an_import},
     move_in::{MoveIn, MoveInReport},
     move_out::{MoveOut, MoveOutReport},
+    site::{MovedSite, SiteWishes},
 };
 pub use options::LOST_PASSWORD;
 pub use progress::{Counter, Progress, log_progress};

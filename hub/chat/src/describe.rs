@@ -257,6 +257,12 @@ impl Known {
     }
 }
 
+/// Returns the name of a site's forum, or an id such as `f178` if the hubs know only the hash of the name.
+pub(crate) fn name_or_id(state: &HubState, site: Scope, key: ForumKey) -> String {
+    let name = state.sites().forum(site, key).map(|forum| &forum.name).filter(|name| !name.is_empty());
+    name.cloned().or_else(|| Some(format!("f{}", state.forum_by_key(key)?.get()))).unwrap_or_default()
+}
+
 /// An address for a caller who may be the team's own page or server.
 pub(crate) fn masked(email: &str) -> String {
     email.chars().take(1).chain("…@…".chars()).collect()

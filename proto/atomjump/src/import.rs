@@ -48,6 +48,36 @@ pub fn message(row: v1::MessageStored) -> Result<v1::MessageStored, &'static str
     why_useless(&row).map_or_else(|| sanitized(row), Err)
 }
 
+/// Returns the old server's newer version of a message, with the reactions that its copy `here` has got.
+///
+/// It returns `None` if the copy stays, because it is the same or has been edited here.
+pub fn update(here: &v1::MessageStored, mut newer: v1::MessageStored) -> Option<v1::MessageStored> {
+    let (_, own) = Annotations::split(&here.html);
+    let (body, theirs) = Annotations::split(&newer.html);
+    let is_edited_here = own.is_edited && !theirs.is_edited;
+    newer.html = Annotations { reactions: own.reactions, ..theirs }.join(body.to_owned());
+    (!is_edited_here && newer != *here).then_some(newer)
+}
+
+/// Turns each `&#…;` beyond U+FFFF back into its character. `hubctl move-out` writes emoji like that, because AtomJump cannot read them.
+pub fn without_character_references(text: &str) -> String {
+    let mut parts = text.split("&#");
+    let mut out = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        let decoded = part
+            .split_once(';')
+            .and_then(|(number, rest)| Some((char::from_u32(number.parse().ok()?)?, rest)));
+        match decoded.filter(|(character, _)| *character > '\u{ffff}') {
+            Some((character, rest)) => {
+                out.push(character);
+                out.push_str(rest);
+            }
+            None => out.extend(["&#", part]),
+        }
+    }
+    out
+}
+
 /// Gives a message another date. A placeholder notes its first one, without which its ciphertext does not decrypt.
 pub fn redated(mut row: v1::MessageStored, shouted_at_s: u64) -> v1::MessageStored {
     if shouted_at_s != row.shouted_at_s

@@ -153,6 +153,8 @@ kinds! {
         "the archive relies on volunteers who are offline";
     RotationUnfinished = "rotation_unfinished", Urgent, ReadLog, "hubctl rotate --all",
         "a rotation of the secrets has not finished";
+    MoveUnfinished = "move_unfinished", NotUrgent, ReadLog, "hubctl move-in",
+        "a move from an AtomJump server has not finished";
     FormerKey = "former_key", NotUrgent, CheckArchive, "hubctl archive status",
         "a former recovery key still opens some peers' archives";
     NewerData = "newer_data", NotUrgent, CheckArchive, "hubctl archive reclaim PEER",

@@ -110,7 +110,7 @@ fates! { of_forum of Forum {
 }}
 
 fates! { of_access of Access {
-    owner | password | is_assisted => Carried,
+    owner | password | is_assisted | is_moved_in => Carried,
     claim => Rebuilt("A claim that was made is carried. Nobody can claim a restored forum."),
     passwords => ROUNDS,
     group_user => Rebuilt("`Forum::group_user` takes it from the list of subscribers, which follows the forum's row."),

@@ -80,6 +80,8 @@ pub struct Access {
     pub is_writable: bool,
     /// This is what the newest row of a forum that is not `is_writable` says, if that was stored at `level::RELEASE_2_0` or later.
     pub read_only: Option<bool>,
+    /// It has come from an AtomJump server. It stays while it is empty, because nobody could open it again with its settings and site.
+    pub is_moved_in: bool,
 }
 
 impl Access {
@@ -207,10 +209,16 @@ impl Forum {
         Assignment::of(self.epoch, self.primary, &self.replicas)
     }
 
+    /// Returns whether it has no message, no owner and no password, and has not come from another server.
+    pub fn is_unused(&self) -> bool {
+        let is_taken = self.access.owner.is_some() || self.is_private() || self.access.is_moved_in;
+        !self.occupancy.has_finished() && !is_taken
+    }
+
     /// Whether there is nothing in it, and nothing on its way into it; with `locked_stays`, nor a password that keeps others out.
     fn is_empty(&self, locked_stays: bool) -> bool {
         let has_finished = self.occupancy.has_finished() && !Bug::FullForumClosed.is_on();
-        let is_kept = locked_stays && self.is_private();
+        let is_kept = self.access.is_moved_in || locked_stays && self.is_private();
         !has_finished && !is_kept && self.occupancy.unfinished == 0 && self.open_tasks.is_empty()
     }
 

@@ -23,6 +23,8 @@ pub struct Reminders {
     pub backups_ms: Vec<u64>,
     /// The operator expects no backup after the one of this time.
     pub final_backup_ms: u64,
+    /// A run of `hubctl move-in` has begun, and none has finished since.
+    pub is_moving_in: bool,
 }
 
 impl Reminders {
@@ -40,6 +42,7 @@ impl Reminders {
         if let Some(forum) = ForumId::new(command.unreadable_forum) {
             next.add_unreadable(forum);
         }
+        next.is_moving_in = command.is_moving_in.unwrap_or(self.is_moving_in);
         if command.accepts_no_backups {
             next.backups_ms.clear();
             next.final_backup_ms = backup_ms;

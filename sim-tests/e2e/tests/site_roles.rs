@@ -139,6 +139,9 @@ async fn each_action_takes_its_role_in_this_very_site() -> Result<()> {
                 "export_site",
                 "list_members",
                 "remove_member",
+                "list_subscribers",
+                "add_subscriber",
+                "remove_subscriber",
             ]
             .map(|name| json!({name: {}}))
             .into(),
@@ -154,6 +157,8 @@ async fn each_action_takes_its_role_in_this_very_site() -> Result<()> {
                 "list_erasures",
                 "scrub",
                 "entrust_peer",
+                "add_prefix",
+                "remove_prefix",
             ]
             .map(|name| json!({name: {}}))
             .into(),

@@ -96,17 +96,20 @@ where
         let known = start.read.refused.len();
         let mut totals = before.totals();
         let mut refused: Vec<_> = before.read.refused.into_iter().skip(known).collect();
+        let known_joined = start.read.joined.len();
+        let mut joined: Vec<_> = before.read.joined.into_iter().skip(known_joined).collect();
         let mut last_id = 0;
         for forum in batch {
             add_difference(&mut totals, &start.totals(), &forum.state.totals());
             last_id = forum.state.read.forum_id;
             refused.extend(forum.state.read.refused.into_iter().skip(known));
+            joined.extend(forum.state.read.joined.into_iter().skip(known_joined));
             self.place.parts += 1 + forum.rest.len() as u64;
             for reply in forum.replies {
                 self.note(totals, reply);
             }
         }
-        let change = v1::ImportState { totals: Some(totals), refused, ..Default::default() };
+        let change = v1::ImportState { totals: Some(totals), refused, joined, ..Default::default() };
         self.place.state = start.with(&change)?.in_forum(last_id)?.bytes;
         self.place.opened.clear();
         self.save()
@@ -158,7 +161,9 @@ fn next_batch(pieces: &mut Peekable<impl Iterator<Item = Result<Bytes, AdminErro
         && let Some(Ok(piece)) = pieces.peek()
         && let Ok(v1::ImportPart { kind: Some(kind) }) = v1::ImportPart::decode(piece.clone())
     {
-        if let Part::Forum(v1::ImportForum { key, .. }) = kind {
+        if let Part::Forum(v1::ImportForum { key, .. })
+        | Part::MovedForum(v1::MovedForum { forum: Some(v1::ImportForum { key, .. }), .. }) = kind
+        {
             // A dump may have two forums of one name. The second would replace the first while that is empty.
             if batch.len() == BATCH_FORUMS || batch.iter().any(|forum| forum.key == key) {
                 break;
@@ -186,6 +191,7 @@ fn next_batch(pieces: &mut Peekable<impl Iterator<Item = Result<Bytes, AdminErro
 fn concerns_only(piece: &Part, key: &Bytes) -> bool {
     match piece {
         Part::Rows(rows) => rows.forum_key == *key,
+        Part::MovedMessages(messages) => messages.forum_key == *key,
         Part::Sites(sites) => sites.entries.iter().all(|entry| entry.scope == *key),
         Part::Owner(_) => true,
         _ => false,

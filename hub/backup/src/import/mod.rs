@@ -5,7 +5,7 @@
 
 pub mod batch;
 mod importer;
-mod place;
+pub mod place;
 pub mod report;
 pub mod state;
 
@@ -36,9 +36,13 @@ const BATCHED_PARTS_MIN: u64 = 256;
 
 /// Hands over what the hubs do not have yet.
 pub async fn import(admin: &Admin, file: &Path, progress: Progress) -> Result<ImportReport, AdminError> {
-    let unreadable = |error: io::Error| folder::unreadable(file, &error);
+    import_from(admin, file, Bytes::new(), progress).await
+}
+
+/// Returns how far a file has been handed over, and how many pieces the file has.
+pub fn place_of(file: &Path) -> Result<(Place, u64), AdminError> {
     // Nothing is sent of a file that is cut off.
-    let (sha256, parts) = look_through(file).map_err(unreadable)?;
+    let (sha256, parts) = look_through(file).map_err(|error| folder::unreadable(file, &error))?;
     let known = Place::load(file, sha256).map_err(|error| {
         AdminError::Usage(format!(
             "cannot read {}.progress, which says how much of the file the hubs have: {error}. Make it readable, or delete it if no part \
@@ -46,7 +50,22 @@ pub async fn import(admin: &Admin, file: &Path, progress: Progress) -> Result<Im
             file.display()
         ))
     })?;
-    let place = known.in_group(group(admin).await?);
+    Ok((known, parts))
+}
+
+/// Does what [`import`] does, and sends the first piece with this state.
+pub async fn import_from(
+    admin: &Admin,
+    file: &Path,
+    first_state: Bytes,
+    progress: Progress,
+) -> Result<ImportReport, AdminError> {
+    let unreadable = |error: io::Error| folder::unreadable(file, &error);
+    let (known, parts) = place_of(file)?;
+    let mut place = known.in_group(group(admin).await?);
+    if place.parts == 0 {
+        place.state = first_state;
+    }
     if place.parts >= parts {
         return Ok(ImportReport::was_taken(place.path));
     }

@@ -80,7 +80,7 @@ fn write_through(
         )));
     }
 
-    let written = rows.export_for_hubs(People::default(), file, &|_| {});
+    let written = rows.export_for_hubs(People::of_move(), file, &|_| {});
     let written = written.map_err(|error| AdminError::Impossible(error.to_string()))?;
     let lapses = rows.lapses().map_err(|error| AdminError::Impossible(error.to_string()))?;
     for left in written.left_out.iter().chain(&lapses) {

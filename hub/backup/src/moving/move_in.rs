@@ -1,13 +1,11 @@
-//! `hubctl move-in`: converts the dump of an AtomJump server, imports it, and adopts its images.
+//! `hubctl move-in`: converts the dump of an AtomJump server, sends what the hubs lack of it, fills a site, and adopts the images.
 //!
-//! A *journal* in the work folder notes each finished step, so the same command goes on after an interruption. The converted file has
-//! private messages and password hashes, and is deleted as soon as the hubs have it.
+//! The converted files have private messages and password hashes, and are deleted as soon as they have served.
 
 use std::{
-    collections::BTreeSet,
-    fs::{self, DirBuilder},
-    io,
-    os::unix::fs::DirBuilderExt,
+    fs::{self, DirBuilder, File},
+    io::{self, BufWriter},
+    os::unix::fs::{DirBuilderExt, OpenOptionsExt},
     path::{Path, PathBuf},
     time::SystemTime,
 };
@@ -16,31 +14,38 @@ use loop_admin::{Admin, AdminError};
 use loop_net::private_file;
 use loop_peer_store::embedded::ImportOptions;
 use loop_proto::{
-    ids::ForumKey,
+    import_file::ImportWriter,
     v1::{self, import_part::Kind as Part},
 };
-use serde::{Deserialize, Serialize};
+use prost::Message;
+use serde::Serialize;
 use tokio::task::spawn_blocking;
 
 use super::{
+    changes::{Changes, Difference},
     convert::{Findings, convert},
     images::{AdoptionReport, ImageFiles, adopt_images},
-    losses::{Loss, full_list},
+    journal::{Journal, Sent},
+    ledger::{Ledger, Refused, hex_of},
+    losses::full_list,
+    site::{MovedSite, SiteWishes},
+    survey::{Survey, forum_ids, survey},
 };
 use crate::{
     folder::unreadable,
-    import::{group, import, open, report::ImportReport},
+    import::{group, hand_over, import_from, place_of, report::ImportReport, state::State},
     make::unwritable,
     progress::Progress,
 };
 
-const JOURNAL: &str = "journal.json";
-const CONVERTED: &str = "moving.loop";
-/// An import notes here how much of the converted file the hubs have.
+/// A run is planned in this folder, so that a dry run leaves the files of an interrupted one alone.
+const SCRATCH: &str = "converting";
+/// This has the pieces that are on their way to the hubs.
+const PIECES: &str = "moving.loop";
+/// An import notes here how many of those pieces the hubs have.
 const IMPORT_PROGRESS: &str = "moving.loop.progress";
 /// This has the names of all who lose something, if they are too many to print.
 const LOSSES: &str = "losses.txt";
-const SCRATCH: &str = "converting";
 
 /// What is to be done.
 pub struct MoveIn<'a> {
@@ -50,24 +55,34 @@ pub struct MoveIn<'a> {
     pub images: Option<&'a Path>,
     /// These say how the dump is read.
     pub options: ImportOptions,
+    /// These say which site gets the forums.
+    pub site: SiteWishes,
     /// The operator has read the warnings about the dump, and wants it imported all the same.
     pub accepts_warnings: bool,
-    /// The journal and the converted file are kept here.
+    /// The run only reports what it would do.
+    pub is_dry: bool,
+    /// The journal and the converted files are kept here.
     pub work_dir: &'a Path,
     /// The callback that hears of each long step.
     pub progress: Progress,
 }
 
 /// What `hubctl move-in` shows.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Default, Serialize)]
 pub struct MoveInReport {
-    /// This is what the hubs have taken.
+    /// Nothing has changed, and the report says what a real run would do.
+    pub dry_run: bool,
+    /// This is what has happened on the old server since the run before.
+    pub changes: Changes,
+    /// This is what the hubs have taken. Of a dry run, it has only what they would leave out.
     pub rows: ImportReport,
-    /// An earlier run has imported the rows, so this one has only repeated its report.
+    /// An earlier run has imported the rows of this dump, so this one has only repeated its report.
     pub imported_earlier: bool,
     /// This is what the conversion has left out or doubted.
     #[serde(flatten)]
     pub findings: Findings,
+    /// This is unset if the forums join no site.
+    pub site: Option<MovedSite>,
     /// This is unset if no folder of images was named.
     pub images: Option<AdoptionReport>,
     /// Messages may show images that have not come over yet.
@@ -75,65 +90,28 @@ pub struct MoveInReport {
     /// This file has all names of `findings.losses`. There is none if the report prints them all.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub losses_file: Option<PathBuf>,
-    /// These forums of the dump have come over, in this run or an earlier one, and are still here.
-    #[serde(skip)]
-    pub forum_keys: Vec<ForumKey>,
 }
 
 impl MoveInReport {
     /// Returns why the result needs the operator's attention.
     pub fn problem(&self) -> Option<String> {
-        if self.rows.is_incomplete() {
-            return Some(
-                "the hubs have left out forums, accounts or messages: the report says which, and why"
-                    .to_owned(),
-            );
+        if self.rows.is_incomplete() || self.site.as_ref().is_some_and(|site| !site.left_out.is_empty()) {
+            let verb = if self.dry_run { "would leave" } else { "have left" };
+            return Some(format!(
+                "the hubs {verb} out forums, accounts or messages: the report says which, and why"
+            ));
         }
         self.images.as_ref().and_then(AdoptionReport::problem)
     }
 }
 
-#[derive(Default, Serialize, Deserialize)]
-struct Journal {
-    /// This identifies the dump and the options of the conversion.
-    source: String,
+/// A run whose pieces are in the scratch folder, and have not been sent.
+struct Plan {
+    /// The hubs have this once they have taken the pieces.
+    dump: Ledger,
+    changes: Changes,
     findings: Findings,
-    /// The group with this id has all rows.
-    imported_into: Option<u64>,
-    /// The operator sees this only after the images, which may fail or be interrupted.
-    rows: ImportReport,
-    has_images: bool,
-    start: Option<Start>,
-}
-
-/// What is noted before the first row is sent. Afterwards, imported forums and accounts look like any others.
-#[derive(Serialize, Deserialize)]
-struct Start {
-    group: u64,
-    /// This was the highest id of a forum in that group. An imported forum gets a higher one, even if it replaces an empty forum.
-    newest_forum: u32,
-    /// These are the keys of the dump's forums, in hex.
-    keys: BTreeSet<String>,
-    /// These accounts of the dump had the address of a confirmed account in that group.
-    merged_accounts: Option<Loss>,
-}
-
-impl Journal {
-    /// Returns the keys of those forums that have come from the dump.
-    fn imported_among(&self, forums: &[v1::ForumInfo]) -> Vec<ForumKey> {
-        let reported: BTreeSet<u32> = self.rows.forums.iter().map(|taken| taken.forum).collect();
-        // The hubs' report lacks the forums of an interrupted run, and its length is limited.
-        let is_complete = self.rows.forums_opened() == Some(reported.len() as u64);
-        let start = self.start.as_ref().filter(|_| !is_complete);
-        let imported = |forum: &v1::ForumInfo| {
-            let key = ForumKey::from_bytes(&forum.key)?;
-            let is_new = start.is_some_and(|start| {
-                forum.forum_id > start.newest_forum && start.keys.contains(&key.to_hex())
-            });
-            (is_new || reported.contains(&forum.forum_id)).then_some(key)
-        };
-        forums.iter().filter_map(imported).collect()
-    }
+    survey: Survey,
 }
 
 impl MoveIn<'_> {
@@ -144,70 +122,237 @@ impl MoveIn<'_> {
             fs::read_dir(dir).map_err(|error| unreadable(dir, &error))?;
         }
         let group = group(admin).await?;
+        let made = DirBuilder::new().recursive(true).mode(0o700).create(self.work_dir);
+        made.map_err(|error| unwritable(self.work_dir, &error))?;
 
-        let mut journal = self.read_journal()?;
+        let report = self.run_in_folder(admin, source, group).await;
+        self.remove_scratch()?;
+        let mut report = report?;
+        report.losses_file = self.write_losses(&report.findings)?;
+        Ok(report)
+    }
+
+    async fn run_in_folder(
+        &self,
+        admin: &Admin,
+        source: String,
+        group: u64,
+    ) -> Result<MoveInReport, AdminError> {
+        let mut journal = Journal::read(self.work_dir)?;
         let is_imported = journal.imported_into == Some(group);
-        if is_imported && journal.source != source {
-            return Err(AdminError::Usage(format!(
-                "{} says that this server has imported another dump, or this one with other options. To repeat the move, first close its \
-                 forums and remove its accounts, and then delete that file. To import a second server, name another --work-dir",
-                self.work_dir.join(JOURNAL).display()
-            )));
+        let mut sent = match journal.sent.take().filter(|sent| sent.group == group) {
+            Some(sent) => sent,
+            None if is_imported => return self.after_earlier_release(admin, journal, &source).await,
+            None => Sent::nothing_to(group),
+        };
+        let mut site = self.site.check(admin, &mut sent).await?;
+        let is_interrupted = sent.in_flight.is_some() && self.work_dir.join(PIECES).exists();
+        if is_interrupted {
+            sent.note_ids(&self.last_state()?);
         }
-        if !is_imported {
-            if journal.source != source || !self.work_dir.join(CONVERTED).exists() {
-                journal = self.convert(source).await?;
-            }
-            self.check_warnings(&journal.findings)?;
-            let (forums, _) = admin.forums(None, u32::MAX).await?;
-            let file = self.work_dir.join(CONVERTED);
-            let (keys, accounts) = forums_and_accounts(&file).map_err(|error| unreadable(&file, &error))?;
-            self.check_existing_forums(&forums, &keys)?;
-            if journal.start.as_ref().is_none_or(|start| start.group != group) {
-                let newest_forum = forums.iter().map(|forum| forum.forum_id).max().unwrap_or(0);
-                let keys = keys.into_iter().map(ForumKey::to_hex).collect();
-                let (accounts_here, _) = admin.accounts(u32::MAX, true).await?;
-                let merged_accounts = Loss::of_merged_accounts(&accounts, &accounts_here);
-                journal.start = Some(Start { group, newest_forum, keys, merged_accounts });
-                self.write_journal(&journal)?;
-            }
-            journal.rows = import(admin, &file, self.progress).await?;
-            journal.imported_into = Some(group);
-            self.write_journal(&journal)?;
+        if self.is_dry {
+            let Plan { changes, findings, survey, .. } = self.plan(admin, &sent).await?;
+            let rows = survey.report;
+            return Ok(MoveInReport {
+                dry_run: true,
+                changes,
+                rows,
+                findings,
+                site,
+                ..MoveInReport::default()
+            });
         }
-        self.remove(CONVERTED)?;
+
+        let is_same_dump = journal.source == source;
+        let imported_earlier = is_same_dump && is_imported && !journal.has_refusals;
+        if !imported_earlier {
+            if !(is_same_dump && is_interrupted) {
+                let plan = self.plan(admin, &sent).await?;
+                journal = self.begin(plan, source, &mut journal, &mut sent)?;
+            }
+            self.send(admin, &mut journal, &mut sent).await?;
+        }
+        self.remove(PIECES)?;
         self.remove(IMPORT_PROGRESS)?;
 
-        let mut images = None;
-        if let Some(dir) = self.images {
-            let report = adopt_images(admin, ImageFiles::Folder(dir), self.progress).await?;
-            journal.has_images = report.problem().is_none();
-            self.write_journal(&journal)?;
-            images = Some(report);
+        if let Some(site) = &mut site {
+            self.fill_site(admin, site, &mut journal, &mut sent).await?;
         }
-        let awaits_images = !journal.has_images;
-        let (forums, _) = admin.forums(None, u32::MAX).await?;
-        let forum_keys = journal.imported_among(&forums);
-        let Journal { rows, mut findings, start, .. } = journal;
-        if let Some(merged) = start.and_then(|start| start.merged_accounts) {
+        let images = self.bring_images(admin, &mut journal, Some(&sent)).await?;
+        let end = v1::ImportPart { kind: Some(Part::MoveEnd(v1::ImportEnd {})) };
+        hand_over(admin, end.encode_to_vec().into(), sent.first_state(false)?.bytes, true).await?;
+        Ok(MoveInReport { imported_earlier, site, images, ..report_of(journal) })
+    }
+
+    /// Goes on with a move whose journal has no ledger. Only its images can follow.
+    async fn after_earlier_release(
+        &self,
+        admin: &Admin,
+        mut journal: Journal,
+        source: &str,
+    ) -> Result<MoveInReport, AdminError> {
+        if journal.source != source || !self.site.is_empty() || self.is_dry {
+            return Err(AdminError::Usage(format!(
+                "{} is from a release that could neither repeat a move nor fill a site. `hubctl site add-forum` puts a forum into a \
+                 site. To begin anew, close the forums and remove the accounts of that move, and delete this file. To import a second \
+                 server, name another --work-dir",
+                Journal::path(self.work_dir).display()
+            )));
+        }
+        let images = self.bring_images(admin, &mut journal, None).await?;
+        Ok(MoveInReport { imported_earlier: true, images, ..report_of(journal) })
+    }
+
+    /// Converts the dump, writes the pieces that the hubs lack, and asks what they would leave out.
+    async fn plan(&self, admin: &Admin, sent: &Sent) -> Result<Plan, AdminError> {
+        self.remove_scratch()?;
+        let scratch = self.work_dir.join(SCRATCH);
+        fs::create_dir(&scratch).map_err(|error| unwritable(&scratch, &error))?;
+        let (converted, pieces) = (scratch.join("converted.loop"), scratch.join(PIECES));
+        let converting = {
+            let (dump, options, progress) = (self.dump.to_owned(), self.options.clone(), self.progress);
+            let (rows, converted) = (scratch.join("rows"), converted.clone());
+            spawn_blocking(move || convert(&dump, &options, &rows, &converted, progress))
+        };
+        let mut findings = converting.await.map_err(io::Error::other)??;
+
+        let before = &sent.ledger;
+        let mut dump = Ledger::of_file(&converted).map_err(|error| unreadable(&converted, &error))?;
+        let mut changes = Changes::between(before, &dump);
+        let doubts = changes.doubts(before, &dump);
+        if !findings.warnings.is_empty() {
+            let (messages, accounts) = (changes.messages.deleted, changes.accounts.deleted);
+            findings.left_out.extend((messages + accounts > 0).then(|| {
+                format!(
+                    "the deletion of {messages} messages and {accounts} accounts that this dump lacks, because a dump with warnings \
+                     may be incomplete"
+                )
+            }));
+            dump.keep_all_of(before);
+            changes = Changes::between(before, &dump);
+        }
+        findings.warnings.extend(doubts);
+        write_pieces(&Difference { before, dump: &dump }, &converted, &pieces)
+            .map_err(|error| unwritable(&pieces, &error))?;
+
+        let mut survey = survey(admin, &pieces, sent.first_state(true)?).await?;
+        if let Some(merged) = survey.merged_accounts.take() {
             findings.left_out.push(merged.what.clone());
             findings.losses.push(merged);
         }
-        let losses_file = self.write_losses(&findings)?;
-        Ok(MoveInReport {
-            rows,
-            imported_earlier: is_imported,
-            findings,
-            images,
-            awaits_images,
-            losses_file,
-            forum_keys,
-        })
+        Ok(Plan { dump, changes, findings, survey })
+    }
+
+    /// An import is hard to take back, so the operator decides about a doubtful dump first.
+    fn check_plan(&self, plan: &Plan) -> Result<(), AdminError> {
+        if self.accepts_warnings {
+            return Ok(());
+        }
+        if !plan.findings.warnings.is_empty() {
+            let warnings: String =
+                plan.findings.warnings.iter().map(|warning| format!("\n- {warning}")).collect();
+            return Err(AdminError::Impossible(format!(
+                "nothing was imported, because the dump may be wrong, or may have been read wrongly. Correct it or the options, or add \
+                 --accept-warnings:{warnings}"
+            )));
+        }
+        match plan.survey.foreign_histories {
+            0 => Ok(()),
+            count => Err(AdminError::Impossible(format!(
+                "nothing was imported, because {count} of the dump's forums have messages here already, which another import has \
+                 brought. To repeat a move, name the --work-dir of its first run. If the dump is of another server, add \
+                 --accept-warnings, which skips these forums. With the same server, that would bring back erased accounts"
+            ))),
+        }
+    }
+
+    /// Makes a plan the run that is under way, and returns its journal.
+    fn begin(
+        &self,
+        plan: Plan,
+        source: String,
+        earlier: &mut Journal,
+        sent: &mut Sent,
+    ) -> Result<Journal, AdminError> {
+        self.check_plan(&plan)?;
+        // The journal must have the ids of an interrupted run before its files go, and must not vouch for the new ones too early.
+        if sent.in_flight.take().is_some() {
+            earlier.write(self.work_dir, Some(sent))?;
+        }
+        self.remove(IMPORT_PROGRESS)?;
+        let pieces = self.work_dir.join(PIECES);
+        fs::rename(self.work_dir.join(SCRATCH).join(PIECES), &pieces)
+            .map_err(|error| unwritable(&pieces, &error))?;
+
+        let Plan { dump, changes, findings, .. } = plan;
+        sent.ledger.begin(&dump);
+        sent.in_flight = Some(dump);
+        let mut journal = Journal { source, findings, changes, ..Journal::default() };
+        journal.write(self.work_dir, Some(sent))?;
+        Ok(journal)
+    }
+
+    /// Hands the pieces to the hubs, and notes what they have taken.
+    async fn send(&self, admin: &Admin, journal: &mut Journal, sent: &mut Sent) -> Result<(), AdminError> {
+        let first_state = sent.first_state(false)?.bytes;
+        journal.rows = import_from(admin, &self.work_dir.join(PIECES), first_state, self.progress).await?;
+
+        let state = self.last_state()?;
+        let refused = Refused {
+            forums: state.refused.iter().map(|key| hex_of(key)).collect(),
+            accounts: state.moving.iter().flat_map(|moving| &moving.refused_accounts).copied().collect(),
+        };
+        let ids_here = forum_ids(admin).await?;
+        sent.note_ids(&state);
+        sent.ledger.finish(sent.in_flight.take().unwrap_or_default(), &refused, &ids_here);
+        journal.has_refusals = !refused.forums.is_empty() || !refused.accounts.is_empty();
+        journal.imported_into = Some(sent.group);
+        journal.write(self.work_dir, Some(sent))
+    }
+
+    /// Returns the state with which the hubs have answered the last of the pieces that they have taken.
+    fn last_state(&self) -> Result<v1::ImportState, AdminError> {
+        let (place, _) = place_of(&self.work_dir.join(PIECES))?;
+        Ok(State::of(place.state)?.read)
+    }
+
+    async fn fill_site(
+        &self,
+        admin: &Admin,
+        site: &mut MovedSite,
+        journal: &mut Journal,
+        sent: &mut Sent,
+    ) -> Result<(), AdminError> {
+        if sent.site.is_none() {
+            sent.awaits_site = true;
+            sent.site_made_for = self.site.new_site();
+            journal.write(self.work_dir, Some(sent))?;
+            self.site.create(admin, site).await?;
+            sent.site = Some(site.id.clone());
+        }
+        if std::mem::take(&mut sent.awaits_site) {
+            journal.write(self.work_dir, Some(sent))?;
+        }
+        site.fill(admin, &mut sent.ledger.forums, &forum_ids(admin).await?).await?;
+        journal.write(self.work_dir, Some(sent))
+    }
+
+    async fn bring_images(
+        &self,
+        admin: &Admin,
+        journal: &mut Journal,
+        sent: Option<&Sent>,
+    ) -> Result<Option<AdoptionReport>, AdminError> {
+        let Some(dir) = self.images else { return Ok(None) };
+        let report = adopt_images(admin, ImageFiles::Folder(dir), self.progress).await?;
+        journal.has_images = report.problem().is_none();
+        journal.write(self.work_dir, sent)?;
+        Ok(Some(report))
     }
 
     /// Writes the names of all who lose something, if they are too many to print, and returns the file's path.
     fn write_losses(&self, findings: &Findings) -> Result<Option<PathBuf>, AdminError> {
-        let Some(list) = full_list(&findings.losses) else { return Ok(None) };
+        let Some(list) = full_list(&findings.losses) else { return self.remove(LOSSES).map(|()| None) };
         let file = self.work_dir.join(LOSSES);
         private_file::replace(&file, list.as_bytes()).map_err(|error| unwritable(&file, &error))?;
         Ok(Some(file))
@@ -218,101 +363,34 @@ impl MoveIn<'_> {
         Ok(format!("{bytes} bytes, changed at {changed_at:?}, {:?}", self.options))
     }
 
-    /// Converts the dump, and begins a new journal.
-    async fn convert(&self, source: String) -> Result<Journal, AdminError> {
-        let made = DirBuilder::new().recursive(true).mode(0o700).create(self.work_dir);
-        made.map_err(|error| unwritable(self.work_dir, &error))?;
-        // The old journal must not vouch for a file that is half written.
-        self.remove(JOURNAL)?;
-        self.remove(LOSSES)?;
-
-        let dump = self.dump.to_owned();
-        let options = self.options.clone();
-        let work_dir = self.work_dir.to_owned();
-        let progress = self.progress;
-        let converting = spawn_blocking(move || {
-            convert(&dump, &options, &work_dir.join(SCRATCH), &work_dir.join(CONVERTED), progress)
-        });
-        let findings = converting.await.map_err(io::Error::other)??;
-
-        let journal = Journal { source, findings, ..Journal::default() };
-        self.write_journal(&journal)?;
-        Ok(journal)
-    }
-
-    /// An import is hard to take back, so the operator decides about a doubtful dump first.
-    fn check_warnings(&self, findings: &Findings) -> Result<(), AdminError> {
-        if findings.warnings.is_empty() || self.accepts_warnings {
-            return Ok(());
-        }
-        let warnings: String = findings.warnings.iter().map(|warning| format!("\n- {warning}")).collect();
-        Err(AdminError::Impossible(format!(
-            "nothing was imported, because the dump may have been read wrongly. Correct it or the options, or add \
-             --accept-warnings:{warnings}"
-        )))
-    }
-
-    /// A second import of a server skips its forums, but would bring back the accounts that have been erased since.
-    fn check_existing_forums(
-        &self,
-        forums: &[v1::ForumInfo],
-        keys: &BTreeSet<ForumKey>,
-    ) -> Result<(), AdminError> {
-        let has_begun = self.work_dir.join(IMPORT_PROGRESS).exists();
-        if has_begun || self.accepts_warnings {
-            return Ok(());
-        }
-        let used = forums.iter().filter(|forum| forum.messages_finished > 0);
-        let existing = used
-            .filter_map(|forum| ForumKey::from_bytes(&forum.key))
-            .filter(|key| keys.contains(key))
-            .count();
-        if existing == 0 {
-            return Ok(());
-        }
-        Err(AdminError::Impossible(format!(
-            "nothing was imported, because {existing} of the dump's forums have messages here already. If this dump was imported \
-             before, a second import would bring back erased accounts: `hubctl adopt-images DIR` adds only images. To skip these \
-             forums and import the rest, add --accept-warnings"
-        )))
-    }
-
-    fn read_journal(&self) -> Result<Journal, AdminError> {
-        let file = self.work_dir.join(JOURNAL);
-        match fs::read(&file).and_then(|bytes| Ok(serde_json::from_slice(&bytes)?)) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Journal::default()),
-            read => read.map_err(|error| unreadable(&file, &error)),
-        }
-    }
-
-    fn write_journal(&self, journal: &Journal) -> Result<(), AdminError> {
-        let file = self.work_dir.join(JOURNAL);
-        let json = serde_json::to_vec_pretty(journal).map_err(io::Error::from)?;
-        private_file::replace(&file, &json).map_err(|error| unwritable(&file, &error))
-    }
-
     fn remove(&self, name: &str) -> Result<(), AdminError> {
         let file = self.work_dir.join(name);
-        match fs::remove_file(&file) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(unwritable(&file, &error)),
-            _ => Ok(()),
-        }
+        unless_missing(fs::remove_file(&file), &file)
+    }
+
+    fn remove_scratch(&self) -> Result<(), AdminError> {
+        let dir = self.work_dir.join(SCRATCH);
+        unless_missing(fs::remove_dir_all(&dir), &dir)
     }
 }
 
-/// Returns the keys of the forums in a converted file, and its accounts.
-fn forums_and_accounts(file: &Path) -> io::Result<(BTreeSet<ForumKey>, Vec<v1::ImportAccount>)> {
-    let mut parts = open(file)?;
-    let mut keys = BTreeSet::new();
-    let mut accounts = Vec::new();
-    while let Some(part) = parts.next_kind()? {
-        match part {
-            Part::Forum(forum) => keys.extend(ForumKey::from_bytes(&forum.key)),
-            Part::Account(account) => accounts.push(account),
-            _ => {}
-        }
+fn unless_missing(removed: io::Result<()>, path: &Path) -> Result<(), AdminError> {
+    match removed {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(unwritable(path, &error)),
+        _ => Ok(()),
     }
-    Ok((keys, accounts))
+}
+
+fn report_of(journal: Journal) -> MoveInReport {
+    let Journal { changes, rows, findings, has_images, .. } = journal;
+    MoveInReport { changes, rows, findings, awaits_images: !has_images, ..MoveInReport::default() }
+}
+
+fn write_pieces(difference: &Difference<'_>, converted: &Path, pieces: &Path) -> io::Result<()> {
+    let file = File::options().write(true).create_new(true).mode(0o600).open(pieces)?;
+    let mut writer = ImportWriter::new(BufWriter::new(file))?;
+    difference.emit(converted, &mut |part| writer.part(&v1::ImportPart { kind: Some(part) }).map(drop))?;
+    writer.end()?.into_inner().map_err(io::IntoInnerError::into_error)?.sync_all()
 }
 
 /// Returns the size of a dump and the time of its last change. Those of a folder follow from the files in it.
@@ -331,35 +409,4 @@ fn size_and_time(dump: &Path) -> io::Result<(u64, SystemTime)> {
         }
     }
     Ok((bytes, changed_at))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_forums_that_came_from_the_dump_count_as_imported() {
-        let key = |name: &str| ForumKey::of_name(name.as_bytes());
-        let here = [(1, "refused"), (2, "tea"), (3, "a visitor's"), (4, "coffee")].map(|(forum_id, name)| {
-            v1::ForumInfo { forum_id, key: key(name).0.to_vec().into(), ..Default::default() }
-        });
-        let imported = |forums: u64, reported: &[u32]| {
-            let keys = ["refused", "tea", "coffee"].map(|name| key(name).to_hex()).into();
-            let start = Some(Start { group: 7, newest_forum: 1, keys, merged_accounts: None });
-            let mut journal = Journal { start, ..Journal::default() };
-            journal.rows.add(v1::ImportTotals { forums, ..Default::default() }, String::new(), 0);
-            for &forum_id in reported {
-                journal
-                    .rows
-                    .add_forum(Some(v1::ImportedForum { forum_id, title: String::new() }), usize::MAX);
-            }
-            journal.imported_among(&here)
-        };
-        assert!(imported(2, &[2, 4]) == [key("tea"), key("coffee")]);
-        assert!(
-            imported(2, &[4]) == [key("tea"), key("coffee")],
-            "an interrupted run has imported the first"
-        );
-        assert!(imported(1, &[2]) == [key("tea")], "a visitor has opened the second during the import");
-    }
 }

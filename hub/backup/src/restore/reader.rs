@@ -327,7 +327,8 @@ impl BackupReader {
         let messages = ids.len() as u64;
         all.extend(ids);
         // Whoever writes in any other forum opens it anew.
-        if messages > 0 || !subscriptions.is_empty() || row.password_hash.is_some() {
+        let is_moved_in = || self.details.forums.iter().any(|forum| forum.is_moved_in && forum.key == key);
+        if messages > 0 || !subscriptions.is_empty() || row.password_hash.is_some() || is_moved_in() {
             self.forums.insert(row.id, Forum { file: file.to_owned(), key, row, messages, subscriptions });
         }
         Ok(())

@@ -11,7 +11,7 @@ mod routing;
 pub(crate) mod weak_sessions;
 
 pub(crate) use grant::Grant;
-pub(crate) use names::is_mistyped_site;
+pub(crate) use names::{is_mistyped_site, named_site};
 pub(crate) use new_forums::check_new_forum;
 pub(crate) use replies::{Original, is_shared_with, recipient_of_reply};
 pub(crate) use resumption::{Resumed, Way, can_resume, pass_of, read_pass};

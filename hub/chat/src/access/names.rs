@@ -1,11 +1,31 @@
-//! Recognises the name of a private site's forum after a slip of the hand. It would otherwise open a public forum.
+//! Tells from a forum's name to which site it belongs, or was meant to belong.
 
-use loop_proto::sites::Scope;
-use loop_raft_store::machine::HubState;
+use loop_proto::{
+    ids::ForumKey,
+    sites::{FRONT_PAGE_FORUM, Scope},
+};
+use loop_raft_store::machine::{Forum, HubState};
 
 const ID_LEN: usize = 16;
 
-/// Whether a name is outside all sites, and nearly begins with the id of a desk, of a site for members, or of such a site that is gone.
+/// Returns the site whose id or prefix begins a forum's name. A site that is named by its id need not exist.
+///
+/// A prefix covers only future names: it takes no forum away from those who have written in it, own it, or have given it a password.
+pub(crate) fn named_site(state: &HubState, name: &[u8]) -> Option<Scope> {
+    Scope::of_prefix(name).or_else(|| {
+        let (_, site) = state.sites().extras().prefix_of(name)?;
+        let key = ForumKey::of_name(name);
+        let is_covered = match state.sites().of_forum(key) {
+            Some(home) => home == site,
+            None => state.forum_by_key(key).and_then(|id| state.forum(id)).is_none_or(Forum::is_unused),
+        };
+        (is_covered && name != FRONT_PAGE_FORUM.as_bytes()).then_some(site)
+    })
+}
+
+/// After a slip of the hand, the name of a private site's forum would open a public forum.
+///
+/// Returns whether a name is outside all sites, and nearly begins with the id of a desk, of a site for members, or of such a site that is gone.
 pub(crate) fn is_mistyped_site(state: &HubState, name: &[u8]) -> bool {
     let sites = state.sites();
     let is_private =

@@ -7,6 +7,8 @@ use loop_proto::{
 };
 use loop_raft_store::machine::{HubState, sites::Kind};
 
+use super::named_site;
+
 /// Refuses to open a forum of this name for this session. `policy` is the operator's, as it holds for the session's client.
 pub(crate) fn check_new_forum(
     state: &HubState,
@@ -14,7 +16,7 @@ pub(crate) fn check_new_forum(
     session_id: &str,
     name: &[u8],
 ) -> Result<(), CallError> {
-    let Some(site) = Scope::of_prefix(name) else {
+    let Some(site) = named_site(state, name) else {
         return if policy.sites_only { Err(Denial::SitesOnly.into()) } else { Ok(()) };
     };
     // The missing site may have been private, and a forum outside sites is public.
@@ -35,7 +37,7 @@ pub(crate) fn check_new_forum(
 
 /// Returns whether a name in a site is the one that the site's own snippet has.
 fn is_main_chat(name: &[u8]) -> bool {
-    name.splitn(2, |byte| *byte == b'/').nth(1) == Some(b"chat")
+    Scope::of_prefix(name).is_some() && name.splitn(2, |byte| *byte == b'/').nth(1) == Some(b"chat")
 }
 
 /// Visitors open forums only while their site has fewer than are still free. So they take at most half of what the others leave.

@@ -10,21 +10,24 @@ use loop_proto::{
 };
 use loop_raft_store::machine::{Exclusion, HubState, Principal, sites::SiteRole};
 
+use super::named_site;
+
 /// The facts by which a read or a write is routed.
 pub(crate) struct Route<'a> {
     /// The key of the client's session, or of the one that it has resumed.
     pub session_id: &'a str,
     pub has_weak_session: bool,
     pub forum: ForumKey,
-    /// The site whose id begins the forum's name.
-    pub named_site: Option<Scope>,
+    /// The forum's name, unless the client knows only its key.
+    pub name: Option<&'a [u8]>,
     /// The id of the site in which the client expects the forum to be.
     pub stated_site: Option<&'a [u8]>,
 }
 
 /// Refuses what only the name of a call's forum, or the site that it states, can tell.
 pub(crate) fn check_route(state: &HubState, route: &Route<'_>, now: HubTime) -> Result<(), AccessRefusal> {
-    let Route { session_id, forum: key, named_site: named, .. } = *route;
+    let Route { session_id, forum: key, .. } = *route;
+    let named = route.name.and_then(|name| named_site(state, name));
     let sites = state.sites();
     let joined = sites.of_forum(key);
     let site = joined.or_else(|| named.filter(|site| sites.site(*site).is_some()));

@@ -6,7 +6,6 @@ use loop_atomjump::PASSWORD_BYTES_MAX;
 use loop_hub_gateway::{CallError, SiteError, SiteVisitor};
 use loop_proto::{
     ids::{ForumId, ForumKey},
-    sites::Scope,
     v1::{self, command::Body},
 };
 use loop_raft_store::machine::{HubState, level, sites::SiteRole};
@@ -17,7 +16,7 @@ use super::{
     service::{Accounts, account_user},
 };
 use crate::{
-    access::is_mistyped_site,
+    access::{is_mistyped_site, named_site},
     calls::Calls,
     screening::{FORUM_NAME_BYTES_MAX, scope_of},
 };
@@ -106,7 +105,7 @@ impl Accounts {
         (name, owns_site): (&str, bool),
         deadline: Instant,
     ) -> Result<ForumId, SiteError> {
-        let site = Scope::of_prefix(name.as_bytes());
+        let site = self.log.read(|state| named_site(state, name.as_bytes()));
         let is_of_others = site.is_some() && !owns_site;
         if is_of_others || self.log.read(|state| is_mistyped_site(state, name.as_bytes())) {
             return Err(NOT_YOURS);

@@ -15,7 +15,7 @@ use super::{
     parts::Calls,
     screen::ROWS_WITHIN,
 };
-use crate::{access::Grant, windows::DAMAGED};
+use crate::{access::Grant, describe::name_or_id, windows::DAMAGED};
 
 const NOT_DELETABLE: CallError =
     CallError::NotNow("this message cannot be deleted before the forum is repaired: try again later");
@@ -118,7 +118,7 @@ impl Calls {
             let key = write.forum.key;
             let session_id = &write.client.session_id;
             let site = state.sites().of_forum(key).filter(|_| state.moderates(session_id, forum))?;
-            let detail = format!("{} in {}", id.get(), state.sites().forum(site, key)?.name);
+            let detail = format!("{} in {}", id.get(), name_or_id(state, site, key));
             let actor = actor(state, site, session_id);
             Some(state.sites().next_event(site, now, random, actor, "delete_message", detail))
         };

@@ -149,7 +149,9 @@ impl Limits {
             Some(Action::LeaveAddress(_) | Action::CreateWebhook(_) | Action::TestWebhook(_)) => {
                 (&self.messages, MESSAGE)
             }
-            Some(Action::ClaimForum(_) | Action::SetForumPassword(_)) => (&self.messages, MESSAGE),
+            Some(Action::ClaimForum(_) | Action::SetForumPassword(_) | Action::AddSubscriber(_)) => {
+                (&self.messages, MESSAGE)
+            }
             Some(Action::SignIn(_) | Action::Resume(_)) => (&self.messages, 1),
             Some(
                 Action::ListInbox(_)

@@ -35,11 +35,10 @@ impl Calls {
         if self.log.read(|state| is_claimable(state, forum)) && write.is_from_website() {
             Box::pin(self.rule_out_claims(forum, deadline)).await?;
         }
-        let key = write.forum.key;
         if let Some(site) = site
-            && self.log.read(|state| state.sites().of_forum(key).is_none())
+            && self.log.read(|state| lacks_name(state, site, write.forum.key))
         {
-            Box::pin(self.enter_in_site(site, key, name, deadline)).await?;
+            Box::pin(self.enter_in_site(site, name, deadline)).await?;
         }
         Ok(Some(forum))
     }
@@ -74,7 +73,7 @@ impl Calls {
         let target = Target::named(name);
         let forum = self.open(&target, name.as_bytes(), site, true, deadline).await?;
         if let Some(site) = site {
-            self.enter_in_site(site, target.key, name.as_bytes(), deadline).await?;
+            self.enter_in_site(site, name.as_bytes(), deadline).await?;
         }
         self.log.fresh(deadline).await?;
         Ok(forum)
@@ -134,15 +133,16 @@ impl Calls {
         }
     }
 
-    /// Makes an open forum one of its site's. Nothing is written into it before.
-    async fn enter_in_site(
+    /// Makes an open forum one of its site's, under this name. Nothing is written into it before.
+    pub(crate) async fn enter_in_site(
         &self,
         site: Scope,
-        key: ForumKey,
         name: &[u8],
         deadline: Instant,
     ) -> Result<(), CallError> {
-        let forum = v1::SiteForum { name: String::from_utf8_lossy(name).into_owned(), ..Default::default() };
+        let key = ForumKey::of_name(name);
+        let mut forum = self.log.read(|state| state.sites().forum(site, key).cloned()).unwrap_or_default();
+        forum.name = String::from_utf8_lossy(name).into_owned();
         let entered =
             self.store_entry(Entry::new(site, key.0, Value::Forum(Box::new(forum))), deadline).await;
         entered.map_err(|error| {
@@ -152,6 +152,11 @@ impl Calls {
             })
         })
     }
+}
+
+/// Returns whether a site has yet to store a forum's name. A forum that has joined by its id has none at first.
+fn lacks_name(state: &HubState, site: Scope, key: ForumKey) -> bool {
+    state.sites().forum(site, key).is_none_or(|forum| forum.name.is_empty())
 }
 
 fn is_claimable(state: &HubState, forum: ForumId) -> bool {

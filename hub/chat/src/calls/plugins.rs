@@ -21,7 +21,7 @@ use loop_proto::{
 use loop_raft_store::machine::HubState;
 use tokio::time::{Instant, timeout_at};
 
-use crate::settings::ChatSettings;
+use crate::{access::named_site, settings::ChatSettings};
 
 /// Peers that one request may go to: the second one where the first has not asked its script.
 const PEERS_MAX: usize = 2;
@@ -53,7 +53,7 @@ impl Plugins {
         script: Script,
         deadline: Instant,
     ) -> Result<Bytes, CallError> {
-        let site = asker.forum_name().and_then(Scope::of_prefix);
+        let site = self.log.read(|state| named_site(state, asker.forum_name()?));
         let key = asker.forum_key();
         // What another site's page, or a message, has made a browser send is nobody's.
         let session_id = if asker.client.is_foreign { String::new() } else { asker.client.session_id };

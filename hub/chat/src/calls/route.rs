@@ -115,8 +115,8 @@ impl Calls {
         subject: Subject,
         deadline: Instant,
     ) -> Result<Option<String>, CallError> {
-        let named_site = forum.name.as_deref().and_then(Scope::of_prefix);
-        let own_forum = match named_site {
+        // Only a desk has other forums for its visitors, and a desk holds no prefix.
+        let own_forum = match forum.name.as_deref().and_then(Scope::of_prefix) {
             Some(site) => self.lead(client, forum.key, site, subject, deadline).await?,
             None if client.stated_site.is_none() => return Ok(None),
             None => None,
@@ -132,7 +132,7 @@ impl Calls {
             session_id: &client.session_id,
             has_weak_session: client.has_weak_session(),
             forum: forum.key,
-            named_site,
+            name: forum.name.as_deref(),
             stated_site: client.stated_site.as_deref(),
         };
         let now = self.log.now();

@@ -29,7 +29,7 @@ use super::{
     waiters::WaitHandle,
 };
 use crate::{
-    access::{Original, is_mistyped_site},
+    access::{Original, is_mistyped_site, named_site},
     screening::Verdict,
     windows::{LISTED_MESSAGES, Need},
 };
@@ -254,11 +254,10 @@ impl Calls {
         let session_id = &write.client.session_id;
         let now = self.log.now();
         let name = write.opens().unwrap_or_default();
-        let named = Scope::of_prefix(name);
         let is_so = |state: &HubState| match state.access(
             Principal::Session(state.session(session_id).map(Arc::as_ref)),
             key,
-            named,
+            named_site(state, name),
             now,
         ) {
             Ok(_) if state.forum_by_key(key).is_none() && is_mistyped_site(state, name) => {
@@ -267,7 +266,8 @@ impl Calls {
             Ok(_) => Ok(false),
             Err(Exclusion::Closed) => Err(AccessRefusal::Closed.into()),
             Err(Exclusion::Banned) => {
-                let scope = state.sites().of_forum(key).or(named).map(Scope::to_bytes).unwrap_or_default();
+                let site = state.sites().of_forum(key).or_else(|| named_site(state, name));
+                let scope = site.map(Scope::to_bytes).unwrap_or_default();
                 state.check_standing(session_id, &v1::Sender { scope, ..Default::default() }, now)?;
                 Ok(true)
             }

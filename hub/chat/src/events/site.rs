@@ -35,7 +35,7 @@ use super::{
 };
 use crate::{
     calls::Calls,
-    describe::{author_of_held, people_of},
+    describe::{author_of_held, name_or_id, people_of},
     inbox_items::{arrival, conversation_id, item_id},
     sites::NO_SITE,
     watchers::{
@@ -338,7 +338,7 @@ impl SiteFollower {
     }
 
     fn name_of(&self, state: &HubState, forum: ForumKey) -> Option<String> {
-        state.sites().forum(self.site, forum).map(|forum| forum.name.clone())
+        state.sites().forum(self.site, forum).map(|_| name_or_id(state, self.site, forum))
     }
 
     /// The items that wait, by their ids.

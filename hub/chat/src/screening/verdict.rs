@@ -24,6 +24,7 @@ use super::{
     policy::{self, Act, Audience, Author, Ruling},
     pressure::Pressure,
 };
+use crate::access::named_site;
 
 /// A form can send any `msg_id`, and a receipt would not keep a longer one.
 const MSG_ID_BYTES_MAX: usize = 64;
@@ -43,7 +44,7 @@ pub type Hold = Option<Box<v1::HoldMessage>>;
 
 /// The scope of a forum, which may not be open yet.
 pub fn scope_of(state: &HubState, key: ForumKey, name: Option<&[u8]>) -> Option<Scope> {
-    let named = || name.and_then(Scope::of_prefix).filter(|site| state.sites().site(*site).is_some());
+    let named = || named_site(state, name?).filter(|site| state.sites().site(*site).is_some());
     state.sites().of_forum(key).or_else(named).or_else(|| state.scope_of(key))
 }
 

@@ -2,7 +2,7 @@
 
 use loop_hub_gateway::{CallError, SiteCall, SiteError};
 use loop_proto::{
-    ids::{ForumKey, HubTime},
+    ids::{ForumId, ForumKey, HubTime},
     session::IdempotencyKey,
     sites::Scope,
     v1::{self, command::Body},
@@ -81,7 +81,14 @@ impl<'a> Context<'a> {
         let v1::SiteRequest { site, forum, .. } = &call.request;
         let (scope, role) = calls.log.read(|state| {
             let scope = match site.trim().trim_end_matches('/') {
-                "" => screening::scope_of(state, ForumKey::of_name(forum.as_bytes()), Some(forum.as_bytes())),
+                "" => match by_id(state, forum).filter(|_| call.visitor.is_none()) {
+                    Some(key) => state.scope_of(key),
+                    None => screening::scope_of(
+                        state,
+                        ForumKey::of_name(forum.as_bytes()),
+                        Some(forum.as_bytes()),
+                    ),
+                },
                 id => Scope::of_site(id.as_bytes()).filter(|site| state.sites().site(*site).is_some()),
             };
             let role = match &call.visitor {
@@ -145,12 +152,23 @@ impl<'a> Context<'a> {
         self.read(|state| state.session(self.session_id()).map(|session| session.user_id))
     }
 
-    /// The key of the forum that the request names.
+    /// Returns the key of the forum that the request names. An operator can name any forum by its id, and a site's team their own.
     pub fn forum(&self) -> Result<ForumKey, SiteError> {
-        match self.call.request.forum.as_bytes() {
-            [] => Err(SiteError::Invalid("forum must name a forum".to_owned())),
-            name => Ok(ForumKey::of_name(name)),
+        let name = &self.call.request.forum;
+        if name.is_empty() {
+            return Err(SiteError::Invalid("forum must name a forum".to_owned()));
         }
+        let numbered = self.read(|state| match self.role {
+            SiteRole::Operator => by_id(state, name),
+            SiteRole::Visitor => None,
+            // A visitor's forum with a name like `f178` must not stand in the team's way.
+            _ => {
+                let is_own =
+                    |key: &ForumKey| self.scope.is_some() && state.sites().of_forum(*key) == self.scope;
+                with_id(state, name).filter(|key| is_own(key) && !is_own(&ForumKey::of_name(name.as_bytes())))
+            }
+        });
+        Ok(numbered.unwrap_or_else(|| ForumKey::of_name(name.as_bytes())))
     }
 
     /// The scope, if the caller has at least this role in it. Visitors do not learn whether a site exists.
@@ -252,6 +270,16 @@ impl<'a> Context<'a> {
     pub async fn catch_up(&self) -> Result<(), SiteError> {
         Ok(self.calls.log.fresh(self.deadline).await.map_err(CallError::from)?)
     }
+}
+
+/// Returns the forum that has an id such as `f178`.
+pub(super) fn with_id(state: &HubState, id: &str) -> Option<ForumKey> {
+    Some(state.forum(ForumId::new(id.strip_prefix('f')?.parse().ok()?)?)?.key)
+}
+
+/// Does the same, unless a forum has that id as its name.
+pub(super) fn by_id(state: &HubState, name: &str) -> Option<ForumKey> {
+    with_id(state, name).filter(|_| state.forum_by_key(ForumKey::of_name(name.as_bytes())).is_none())
 }
 
 /// One page of a list, and whether more follow.

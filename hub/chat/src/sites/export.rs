@@ -14,7 +14,9 @@ use super::{
     context::{Context, Reply},
     conversations::site_message,
 };
-use crate::{access::Grant, calls::Origin, erasure::expiry::forums_of, windows::CheckedRow};
+use crate::{
+    access::Grant, calls::Origin, describe::name_or_id, erasure::expiry::forums_of, windows::CheckedRow,
+};
 
 /// A part ends after so many bytes of messages, or after so long.
 const PART_BYTES: usize = 1 << 20;
@@ -30,7 +32,7 @@ pub(super) async fn part(cx: &Context<'_>, from: v1::ExportPosition) -> Reply {
     let client = cx.call.visitor.as_ref().map_or(Ipv4Addr::UNSPECIFIED.into(), |visitor| visitor.from);
     let (mut export, mut bytes, until) = (v1::SiteExport::default(), 0, Instant::now() + PART_WITHIN);
     for (forum, key) in left {
-        let name = state.sites().forum(site, key).map(|forum| forum.name.clone()).unwrap_or_default();
+        let name = name_or_id(&state, site, key);
         let Some(grant) = Grant::of_site(&state, site, key) else { continue };
         let after = if forum.get() == from.forum_id { from.after_message_id } else { 0 };
         let mut walk = cx.calls.walk(grant, after).for_client(client, cx.deadline);

@@ -19,7 +19,7 @@ use super::{
 use crate::{
     access::Grant,
     calls::not_changed,
-    describe::Known,
+    describe::{Known, name_or_id},
     erasure::{
         inventory::{self, Removal},
         purge, rows, sweep,
@@ -281,19 +281,9 @@ pub(super) fn list_bans(cx: &Context<'_>, asked: v1::ListPage) -> Reply {
     Ok(v1::SiteReply { bans, more, ..Default::default() })
 }
 
-pub(super) async fn list_forums(cx: &Context<'_>, asked: v1::ListPage) -> Reply {
-    let (scope, _) = cx.require_site(SiteRole::Moderator)?;
-    let (listed, more) = page(purge::forums_by_activity(cx.calls, scope).await, asked);
-    let info = |(active_at_s, key)| {
-        let v1::SiteForum { name, pinned_message_id, .. } =
-            cx.read(|state| state.sites().forum(scope, key).cloned())?;
-        Some(v1::SiteForumInfo { name, active_at_s, pinned_message_id })
-    };
-    Ok(v1::SiteReply { forums: listed.into_iter().filter_map(info).collect(), more, ..Default::default() })
-}
-
 pub(super) async fn pin(cx: &Context<'_>, message_id: u32) -> Reply {
     let ((scope, _), key) = (cx.require_site(SiteRole::Moderator)?, cx.forum()?);
+    let name = cx.read(|state| name_or_id(state, scope, key));
     let found =
         cx.read(|state| state.sites().forum(scope, key).cloned().zip(Grant::of_site(state, scope, key)));
     let (mut entry, grant) = found.ok_or(NO_MESSAGE)?;
@@ -305,8 +295,8 @@ pub(super) async fn pin(cx: &Context<'_>, message_id: u32) -> Reply {
         .ok_or(NO_MESSAGE)?;
     }
     let event = match std::mem::replace(&mut entry.pinned_message_id, message_id) {
-        before if message_id == 0 => cx.event(scope, "unpin", format!("{before} in {}", entry.name)),
-        _ => cx.event(scope, "pin", format!("{message_id} in {}", entry.name)),
+        before if message_id == 0 => cx.event(scope, "unpin", format!("{before} in {name}")),
+        _ => cx.event(scope, "pin", format!("{message_id} in {name}")),
     };
     cx.change(
         scope,

@@ -1,4 +1,4 @@
-//! What owners and operators decide: sites, their settings, keys and forums.
+//! What owners and operators decide: sites, their settings and keys.
 
 use std::collections::BTreeSet;
 
@@ -8,8 +8,7 @@ use loop_hub_gateway::SiteError;
 use loop_proto::{ids::ForumKey, sites::Scope, v1};
 use loop_raft_store::machine::{
     Account, HubState, Mailbox,
-    command::SITE_BATCH_MAX,
-    sites::{Destination, Entry, Key, Kind, Queue, SiteRole, Value},
+    sites::{Destination, Entry, Kind, Queue, SiteRole, Value},
 };
 
 use super::{
@@ -196,6 +195,7 @@ fn info(cx: &Context<'_>, state: &HubState, scope: Scope, role: SiteRole) -> Opt
         inbox: inbox::count(state, scope),
         counts: Some(conversations::counts(state.sites(), scope, state.user_of(cx.session_id()))),
         bots: list_bots(state, scope),
+        prefixes: state.sites().extras().get(scope).map(|extras| extras.prefixes.clone()).unwrap_or_default(),
         desk: site.desk,
         support: Some(site.support.clone().unwrap_or_default()),
         mail: Some(cx.mail_status(state, scope, state.session(cx.session_id()).map(|one| one.user_id))),
@@ -325,69 +325,8 @@ pub(super) async fn retire_key(cx: &Context<'_>) -> Reply {
     update(cx, (SiteRole::Owner, "retire_key"), edit).await
 }
 
-pub(super) async fn add_forum(cx: &Context<'_>) -> Reply {
-    let ((scope, site), key, name) = (cx.require_site(SiteRole::Owner)?, cx.forum()?, &cx.call.request.forum);
-    if site.desk {
-        return Err(SiteError::Conflict("a support desk has only its visitors' own forums".to_owned()));
-    }
-    let own = Scope::of_forum(key);
-    let (home, is_callers, entries) = cx.read(|state| {
-        let is_callers = state.forum_by_key(key).is_some()
-            && (cx.role == SiteRole::Operator || state.owner_of(own) == Some(site.owner));
-        let home = crate::screening::scope_of(state, key, Some(name.as_bytes())).filter(|home| *home != own);
-        (home, is_callers, state.sites().of_scope(own).cloned().collect::<Vec<_>>())
-    });
-    if home == Some(scope) {
-        return shown(cx, scope, cx.role);
-    }
-    if home.is_some() || !is_callers || name.len() > crate::screening::FORUM_NAME_BYTES_MAX {
-        return Err(SiteError::NotFound("you own no forum of that name outside sites"));
-    }
-    // Hashes of addresses were made with another key, so bans go on for their users only.
-    let moved = entries.iter().filter_map(|entry| match &entry.value {
-        Value::Ban(ban) => Some(
-            Entry::of(scope, Value::Ban(v1::SiteBan { address: 0, identity: 0, ..ban.clone() }))
-                .until(entry.expires_at_s),
-        ),
-        _ => None,
-    });
-    let moved: Vec<Entry> =
-        moved.filter(|ban| cx.read(|state| state.sites().get(&ban.key).is_none())).collect();
-    for bans in moved.chunks(SITE_BATCH_MAX) {
-        cx.change(scope, 0, bans.to_vec(), Vec::new()).await?;
-    }
-    let forum = Entry::new(
-        scope,
-        key.0,
-        Value::Forum(Box::new(v1::SiteForum { name: name.clone(), ..Default::default() })),
-    );
-    cx.change(scope, 0, [forum].into_iter().chain(cx.event(scope, "add_forum", name)), Vec::new()).await?;
-    let left = entries
-        .iter()
-        .filter(|entry| !matches!(entry.key.kind, Kind::Purge | Kind::Retention | Kind::Confinement))
-        .map(|entry| entry.to_wire());
-    cx.change(own, 0, [], left.collect()).await?;
-    shown(cx, scope, cx.role)
-}
-
-pub(super) async fn remove_forum(cx: &Context<'_>) -> Reply {
-    let ((scope, site), key, name) = (cx.require_site(SiteRole::Owner)?, cx.forum()?, &cx.call.request.forum);
-    if Scope::of_prefix(name.as_bytes()) == Some(scope) {
-        return Err(SiteError::Conflict(
-            "a forum whose name begins with the site's id is always the site's".to_owned(),
-        ));
-    }
-    let entry = cx.read(|state| {
-        state.sites().get(&Key { scope, kind: Kind::Forum, id: key.0 }).map(|entry| entry.to_wire())
-    });
-    let entry = entry.ok_or(SiteError::NotFound("the site has no forum of that name"))?;
-    release(cx, (scope, &site), vec![key]).await?;
-    cx.change(scope, 0, cx.event(scope, "remove_forum", name), vec![entry]).await?;
-    shown(cx, scope, cx.role)
-}
-
 /// Prepares forums for leaving their site. Outside sites, subscribers read what is written to the owners.
-async fn release(
+pub(super) async fn release(
     cx: &Context<'_>,
     (scope, site): (Scope, &v1::SiteRecord),
     forums: Vec<ForumKey>,

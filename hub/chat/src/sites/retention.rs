@@ -11,10 +11,7 @@ use loop_raft_store::machine::{
     sites::{Entry, Kind, SiteRole, Value},
 };
 
-use super::{
-    context::{Context, NO_SITE, Reply},
-    takedown::by_id,
-};
+use super::context::{Context, NO_SITE, Reply};
 use crate::erasure::{
     expiry::{expired_before_s, forums_of},
     inventory::{Fate, Removal, fate},
@@ -27,10 +24,7 @@ pub(super) fn target(cx: &Context<'_>) -> Result<(Scope, Option<ForumId>), SiteE
     if cx.call.request.forum.is_empty() {
         return Ok((cx.require_site(SiteRole::Owner)?.0, None));
     }
-    let key = cx
-        .read(|state| by_id(state, &cx.call.request.forum))
-        .filter(|_| cx.role == SiteRole::Operator)
-        .unwrap_or(cx.forum()?);
+    let key = cx.forum()?;
     let (forum, scope) = cx.read(|state| (state.forum_by_key(key), state.scope_of(key)));
     if cx.role != SiteRole::Operator && Some(cx.require(SiteRole::Owner)?) != scope {
         return Err(NO_SITE);

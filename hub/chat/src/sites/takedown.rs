@@ -6,7 +6,7 @@ use loop_atomjump::{Message, normalize};
 use loop_hub_consensus::log::PROPOSE_WITHIN;
 use loop_hub_gateway::SiteError;
 use loop_proto::{
-    ids::{ForumId, ForumKey},
+    ids::ForumKey,
     php_params::{Limits, Params},
     sites::Scope,
     uploads::UploadName,
@@ -22,7 +22,7 @@ use tokio::{
     time::{Instant, timeout_at},
 };
 
-use super::context::{Context, NO_MESSAGE, Reply, page};
+use super::context::{Context, NO_MESSAGE, Reply, by_id, page};
 use crate::{
     access::Grant,
     calls::not_changed,
@@ -107,12 +107,6 @@ fn locate(forum: &str, message: &str) -> Result<(ForumKey, u32), SiteError> {
             "name the message by its link, which has `mid=` in it, or by its id together with its forum's name or link".to_owned(),
         )),
     }
-}
-
-/// The forum that an id such as `f178` means, unless a forum has that name.
-pub(super) fn by_id(state: &HubState, name: &str) -> Option<ForumKey> {
-    let forum = state.forum(ForumId::new(name.strip_prefix('f')?.parse().ok()?)?)?;
-    state.forum_by_key(ForumKey::of_name(name.as_bytes())).is_none().then_some(forum.key)
 }
 
 pub(super) async fn erase_message(cx: &Context<'_>, asked: v1::EraseMessage) -> Reply {

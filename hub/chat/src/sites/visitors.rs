@@ -23,7 +23,11 @@ use super::{
     settings::hours,
 };
 use crate::{
-    access::Grant, calls::Calls, describe::staff_name, screening::address_hash, watchers::key_of_site,
+    access::{Grant, named_site},
+    calls::Calls,
+    describe::staff_name,
+    screening::{FORUM_NAME_BYTES_MAX, address_hash},
+    watchers::key_of_site,
 };
 
 const REASON_CHARS_MAX: usize = 200;
@@ -85,7 +89,7 @@ pub(super) fn status(cx: &Context<'_>) -> Reply {
         status.privacy_url = urls.find(|url| !url.is_empty()).cloned().unwrap_or_default();
         status.volunteers_can_read = confinement::is_readable_by_volunteers(state, key, cx.scope);
         status.members_only = state.confinement_of(key, cx.scope).members_only;
-        let named = Scope::of_prefix(cx.call.request.forum.as_bytes());
+        let named = named_site(state, cx.call.request.forum.as_bytes());
         let access = state.access(Principal::Session(session.map(AsRef::as_ref)), key, named, cx.now);
         match access {
             Err(Exclusion::Closed) => return "CLOSED".clone_into(&mut status.refusal),
@@ -177,6 +181,12 @@ pub(super) async fn report(cx: &Context<'_>, asked: v1::ReportMessage) -> Reply 
     let row = row
         .filter(|row| row.active && row.status() == v1::MessageStatus::Final && viewer.sees(row))
         .ok_or(NO_MESSAGE)?;
+    // The inbox links to the message by its forum's name, which a forum that has joined by its id lacks.
+    let name = cx.call.request.forum.as_bytes();
+    let lacks_name = cx.read(|state| state.sites().forum(scope, key).is_some_and(|own| own.name.is_empty()));
+    if lacks_name && ForumKey::of_name(name) == key && name.len() <= FORUM_NAME_BYTES_MAX {
+        cx.calls.enter_in_site(scope, name, cx.deadline).await?;
+    }
     // The first report stays, so that its reason cannot be overwritten.
     if cx.read(|state| state.sites().get(&Key::new(scope, Kind::Report, row.id.into())).is_none()) {
         let report = v1::MessageReference {

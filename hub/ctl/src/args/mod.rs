@@ -108,6 +108,9 @@ pub enum Acceptable {
     /// You no longer make backups with hubctl
     #[value(alias = "backup_overdue")]
     BackupOverdue,
+    /// You give up a `hubctl move-in` that has not finished
+    #[value(alias = "move_unfinished")]
+    MoveUnfinished,
 }
 
 impl Acceptable {
@@ -115,6 +118,7 @@ impl Acceptable {
         match self {
             Self::UnreadableMessages => Kind::UnreadableMessages,
             Self::BackupOverdue => Kind::BackupOverdue,
+            Self::MoveUnfinished => Kind::MoveUnfinished,
         }
     }
 }

@@ -13,6 +13,21 @@ pub struct MoveInArgs {
     /// The old server's folder `images/im`
     #[arg(long, value_name = "DIR")]
     pub images: Option<PathBuf>,
+    /// Make a site for the forums, and give it to this address. A confirmed account needs no link
+    #[arg(long, value_name = "EMAIL", requires = "websites")]
+    pub owner: Option<String>,
+    /// The website whose pages show the chat, such as https://example.org. May be repeated
+    #[arg(long = "website", value_name = "URL", requires = "owner")]
+    pub websites: Vec<String>,
+    /// Put the forums into this existing site instead
+    #[arg(long, value_name = "SITE", conflicts_with = "owner")]
+    pub site: Option<String>,
+    /// Give the site all future forums whose names begin so, such as shop_. May be repeated
+    #[arg(long = "prefix", value_name = "PREFIX")]
+    pub prefixes: Vec<String>,
+    /// Print the report, and change nothing
+    #[arg(long)]
+    pub dry_run: bool,
     /// The time zone of the old server's database, whose dates are local: a name (Europe/Berlin) or an offset (+02:00)
     #[arg(long, value_name = "ZONE", allow_hyphen_values = true)]
     pub time_zone: Zone,
@@ -28,7 +43,7 @@ pub struct MoveInArgs {
     /// Import the dump although there are warnings about it
     #[arg(long)]
     pub accept_warnings: bool,
-    /// Where the progress is kept. It needs about three times the dump's size for a while
+    /// Where the progress is kept, also for the next run. It needs about three times the dump's size for a while
     #[arg(long, value_name = "DIR", default_value = "loop-move-in")]
     pub work_dir: PathBuf,
 }

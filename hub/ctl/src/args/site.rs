@@ -53,6 +53,10 @@ pub enum SiteCommand {
     AddForum(SiteForum),
     /// Move it out again
     RemoveForum(SiteForum),
+    /// Give a site all future forums whose names begin with a prefix, such as shop_
+    AddPrefix(SitePrefix),
+    /// Take a prefix away. The forums that have joined by it stay in the site
+    RemovePrefix(SitePrefix),
     /// List held messages, reports, and private messages to the owners
     Inbox(SiteId),
     /// Publish a held message
@@ -140,8 +144,18 @@ pub struct SiteUser {
 pub struct SiteForum {
     /// The site's id
     pub site: String,
-    /// The forum's name
+    /// The forum's id, such as `f12`, or its name
+    #[arg(value_name = "ID|NAME")]
     pub name: String,
+}
+
+/// A prefix, for a site.
+#[derive(Clone, Debug, Args)]
+pub struct SitePrefix {
+    /// The site's id
+    pub site: String,
+    /// The beginning of forums' names. Capital and small letters differ
+    pub prefix: String,
 }
 
 /// An item of a site's inbox.

@@ -269,6 +269,18 @@ pub enum ForumCommand {
         #[arg(long)]
         off: bool,
     },
+    /// List, add or remove a forum's subscribers, who are mailed its messages
+    Subscribers {
+        /// The forum, such as `12` or `f12`
+        #[arg(value_name = "FORUM")]
+        forum: ForumRef,
+        /// Add the account with this address, which must be confirmed
+        #[arg(long, value_name = "EMAIL")]
+        add: Option<String>,
+        /// Remove the subscriber with this address or user id, such as `u420`
+        #[arg(long, value_name = "EMAIL|USER", conflicts_with = "add")]
+        remove: Option<String>,
+    },
     /// Show the newest messages of a forum without a password, oldest first; with --json, one line for each
     Tail {
         /// The forum's id, such as `f12`, or its name, which is sent to the hub. `-` reads the name from standard input,

@@ -125,6 +125,9 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
                 self.admin.set_forum_read_only(forum, read_only).await?;
                 return self.print(&WritersChanged { forum, read_only });
             }
+            ForumCommand::Subscribers { forum, add, remove } => {
+                return self.subscribers(forum.0.get(), add.as_deref(), remove.as_deref()).await;
+            }
             ForumCommand::Replicas { forum, replicas } => {
                 return self.replicas(forum.0.get(), *replicas).await;
             }

@@ -24,6 +24,7 @@ mod rotate;
 mod run;
 mod site;
 mod site_settings;
+mod subscribers;
 mod talk;
 mod titles;
 mod top;

@@ -8,7 +8,7 @@ use std::{
 };
 
 use loop_admin::AdminError;
-use loop_backup::{ImageFiles, MoveIn, MoveOut, adopt_images, belong_to_an_import, unreadable};
+use loop_backup::{ImageFiles, MoveIn, MoveOut, SiteWishes, adopt_images, belong_to_an_import, unreadable};
 use loop_peer_store::embedded::ImportOptions;
 use loop_proto::uploads::{UploadName, without_mount};
 
@@ -31,6 +31,13 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
             dump: &args.dump,
             images: args.images.as_deref(),
             options,
+            site: SiteWishes {
+                site: args.site.clone(),
+                owner: args.owner.clone(),
+                websites: args.websites.clone(),
+                prefixes: args.prefixes.clone(),
+            },
+            is_dry: args.dry_run,
             accepts_warnings: args.accept_warnings,
             work_dir: &args.work_dir,
             progress: progress::in_percent(self.is_watched()),

@@ -16,6 +16,7 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
         use SiteCommand as C;
         let address = |email: &String| v1::AccountAddress { email: email.clone() };
         let item = |id: &String| v1::InboxItemId { id: id.clone() };
+        let prefix = |prefix: &String| v1::NamePrefix { prefix: prefix.clone() };
         let (site, forum, action) = match command {
             C::List => {
                 return self.list_of_site("", Action::ListSites, |all| SiteList::Sites(all.sites)).await;
@@ -59,6 +60,8 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
             }
             C::AddForum(forum) => (&forum.site, forum.name.as_str(), Action::AddForum(NoArguments {})),
             C::RemoveForum(forum) => (&forum.site, forum.name.as_str(), Action::RemoveForum(NoArguments {})),
+            C::AddPrefix(asked) => (&asked.site, "", Action::AddPrefix(prefix(&asked.prefix))),
+            C::RemovePrefix(asked) => (&asked.site, "", Action::RemovePrefix(prefix(&asked.prefix))),
             C::Approve(held) => (&held.site, "", Action::Approve(item(&held.item))),
             C::Dismiss(any) => (&any.site, "", Action::Dismiss(item(&any.item))),
             C::Ban(asked) => (&asked.who.site, "", self.ban(asked).await?),

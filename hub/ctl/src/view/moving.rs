@@ -1,6 +1,6 @@
 //! What has become of a move from or to an AtomJump server, and whether plugins may change texts.
 
-use loop_backup::{AdoptionReport, MoveInReport, MoveOutReport};
+use loop_backup::{AdoptionReport, Changes, Counts, MoveInReport, MoveOutReport, MovedSite};
 use loop_proto::v1;
 use serde::Serialize;
 
@@ -83,38 +83,100 @@ fn with_names(report: &MoveInReport, what: &str) -> String {
     }
 }
 
+fn changes_text(changes: &Changes) -> String {
+    let line = |(what, counts): (&str, Counts)| {
+        format!("{what:<10}{} new, {} changed, {} deleted\n", counts.new, counts.changed, counts.deleted)
+    };
+    [("forums", changes.forums), ("messages", changes.messages), ("accounts", changes.accounts)]
+        .map(line)
+        .concat()
+}
+
+fn site_text(site: &MovedSite) -> String {
+    let name = clean(&site.name);
+    let mut text = match site.id.as_str() {
+        "" => format!("site      {name}, which is new\n"),
+        id => format!("site      {id} ({name}), with {} forums\n", site.forums),
+    };
+    text.extend(site.owner.iter().map(|owner| format!("owner     {}\n", clean(owner))));
+    text.extend(site.prefixes.iter().map(|prefix| format!("prefix    {}\n", clean(prefix))));
+    text.extend((!site.link.is_empty()).then(|| format!("link      {}\n", clean(&site.link))));
+    text
+}
+
+/// Returns what the operator has still to do after a real run.
+fn next_steps(report: &MoveInReport) -> Vec<String> {
+    let site = report.site.as_ref();
+    let steps = [
+        (
+            report.awaits_images,
+            "Bring the images: run this again with --images DIR, where DIR is the old server's images/im",
+        ),
+        (
+            site.is_none(),
+            "Give the forums an owner, because AtomJump has none: run this again with --owner EMAIL --website URL. Without a site, \
+             the forums of new pages have no owner either, and an own-sites server refuses them",
+        ),
+        (
+            site.is_some_and(|site| !site.link.is_empty()),
+            "Give the link to the owner, who takes the site with it. It works once, within a week",
+        ),
+        (
+            site.is_some_and(|site| site.link.is_empty() && site.owner.is_none()),
+            "The owner has not taken the site yet. If their link is lost, `hubctl site transfer SITE EMAIL` prints a new one",
+        ),
+        (
+            site.is_some_and(|site| site.prefixes.is_empty()),
+            "If each page has a forum, let new pages join the site: run this again with --prefix and the beginning of their names",
+        ),
+        (
+            true,
+            "If the old chat is still running, stop it when you are ready, and run this again with a new dump",
+        ),
+        (true, "Then point the old host name to this server, or forward the old path to it"),
+        (true, "Tell people to log in again. They keep their passwords from the old server"),
+        (true, "After the last run, delete the dump and the work folder, which have private data"),
+    ];
+    let due = steps.into_iter().filter(|(is_due, _)| *is_due).map(|(_, step)| step.to_owned());
+    due.chain(report.images.iter().filter_map(still_published)).collect()
+}
+
 impl View for MoveInReport {
     fn text_within(&self, now_ms: u64, width: Width) -> String {
         let mut text = String::new();
-        if self.imported_earlier || self.rows.imported.is_none() {
-            text += "An earlier run has imported the forums and accounts.\n";
+        if self.dry_run {
+            text += "This is a dry run, so nothing has changed. The dump has:\n";
+            text += &changes_text(&self.changes);
+        } else if self.imported_earlier || self.rows.imported.is_none() {
+            text += "An earlier run has imported this dump's forums and accounts, so none are added now.\n";
+        } else {
+            text += "The dump has:\n";
+            text += &changes_text(&self.changes);
+            text += "\nAdded here:\n";
         }
-        if self.rows.imported.is_some() {
+        let is_worth_repeating = !self.imported_earlier || self.rows.is_incomplete();
+        if self.rows.imported.is_some() && !self.dry_run && is_worth_repeating {
             text += &self.rows.text_within(now_ms, width);
         }
+        text.extend(self.site.as_ref().map(site_text));
         text.extend(self.images.as_ref().map(images_taken));
 
         let named = |what: &String| with_names(self, what);
-        let left_out =
-            self.findings.left_out.iter().map(named).chain(self.images.iter().flat_map(images_left_out));
-        text += &section("Left out:", left_out, width);
-        text += &section("Accepted warnings:", self.findings.warnings.iter().map(named), width);
+        let of_hubs = self.rows.left_out.iter().filter(|_| self.dry_run);
+        let of_site = self.site.iter().flat_map(|site| &site.left_out);
+        let left_out = of_hubs.chain(of_site).chain(&self.findings.left_out).map(named);
+        text += &section("Left out:", left_out.chain(self.images.iter().flat_map(images_left_out)), width);
 
-        let images = self.awaits_images.then(|| {
-            "Bring the images: run this again with --images DIR, where DIR is the old server's images/im"
-                .to_owned()
-        });
-        let steps = [
-            "Name an owner for each forum, because AtomJump has none: `hubctl forum owner FORUM EMAIL`",
-            "Point the old host name to this server, or forward the old path to it",
-            "Tell people to log in again. Their passwords are the same",
-            "Delete the dump, which has private messages and password hashes",
-        ];
-        let next = images
-            .into_iter()
-            .chain(steps.map(str::to_owned))
-            .chain(self.images.iter().filter_map(still_published));
-        text + &section("Next:", next, width)
+        let warnings = self.findings.warnings.iter().map(named);
+        if self.dry_run {
+            return text
+                + &section(
+                    "Warnings, at which a real run stops without --accept-warnings:",
+                    warnings,
+                    width,
+                );
+        }
+        text + &section("Accepted warnings:", warnings, width) + &section("Next:", next_steps(self), width)
     }
 }
 

@@ -137,6 +137,7 @@ fn site_lines<'a>(site: &'a v1::SiteInfo, all_settings: Option<&v1::Settings>) -
         ("forums", site.forums.to_string()),
         ("inbox", site.inbox.to_string()),
     ]);
+    lines.extend(site.prefixes.iter().map(|prefix| ("prefix", prefix.clone())));
     lines.extend(site.keys.iter().map(|key| ("key", key.clone())));
     lines.push(("embed", site.embed.clone()));
     lines
@@ -172,6 +173,7 @@ pub enum SiteList {
     Sites(Vec<v1::SiteInfo>),
     #[serde(rename = "site_forums")]
     Forums(Vec<v1::SiteForumInfo>),
+    Subscribers(Vec<v1::SubscriberInfo>),
     Inbox(Vec<v1::InboxItem>),
     Bans(Vec<v1::BanInfo>),
     Log(Vec<v1::SiteEvent>),
@@ -196,10 +198,24 @@ impl View for SiteList {
                 };
                 (&["SITE", "FORUMS", "INBOX", "OWNER", "NAME"], sites.iter().map(row).collect())
             }
-            Self::Forums(forums) => (
-                &["ACTIVE", "NAME"],
-                forums.iter().map(|forum| vec![when(forum.active_at_s), forum.name.clone()]).collect(),
-            ),
+            Self::Forums(forums) => {
+                let row = |forum: &v1::SiteForumInfo| {
+                    let name = if forum.name.is_empty() {
+                        format!("(title: {})", forum.title)
+                    } else {
+                        forum.name.clone()
+                    };
+                    vec![format!("f{}", forum.forum_id), when(forum.active_at_s), name]
+                };
+                (&["FORUM", "ACTIVE", "NAME"], forums.iter().map(row).collect())
+            }
+            Self::Subscribers(subscribers) => {
+                let row = |one: &v1::SubscriberInfo| {
+                    let mailed = if one.gets_mail { "yes" } else { "no" }.to_owned();
+                    vec![format!("u{}", one.user_id), one.email.clone(), mailed, one.name.clone()]
+                };
+                (&["USER", "ADDRESS", "MAILED", "NAME"], subscribers.iter().map(row).collect())
+            }
             Self::Inbox(items) => {
                 let row = |item: &v1::InboxItem| {
                     let text = if item.state.is_empty() {

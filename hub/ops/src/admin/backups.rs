@@ -79,6 +79,7 @@ fn forum_details(state: &HubState, forum: &Forum) -> Option<v1::ForumDetails> {
         guest_owner: 0,
         is_claimed: forum.access.claim == Claim::Made,
         is_assisted: forum.access.is_assisted,
+        is_moved_in: forum.access.is_moved_in,
         replicas_wanted: forum.replicas_wanted.unwrap_or(0),
         is_closed: !state.is_open_to_all(forum),
     };

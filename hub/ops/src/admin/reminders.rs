@@ -21,15 +21,25 @@ pub(super) async fn accept(cx: &AdminContext, kind: &str) -> Result<v1::AcceptPr
     let command = match Kind::of_label(kind) {
         Some(Kind::UnreadableMessages) => v1::Remind { accepts_unreadable: true, ..Default::default() },
         Some(Kind::BackupOverdue) => v1::Remind { accepts_no_backups: true, ..Default::default() },
+        Some(Kind::MoveUnfinished) => v1::Remind { is_moving_in: Some(false), ..Default::default() },
         _ => {
             return Err(Status::invalid_argument(
-                "only unreadable_messages and backup_overdue can be accepted",
+                "only unreadable_messages, backup_overdue and move_unfinished can be accepted",
             ));
         }
     };
     remind(cx, command).await?;
     tracing::warn!(kind, "an operator has accepted a problem");
     Ok(v1::AcceptProblemReply {})
+}
+
+/// Has the status report an unfinished move, or ends that report.
+pub(super) async fn note_move(cx: &AdminContext, is_moving_in: bool) -> Result<(), Status> {
+    fresh(cx).await?;
+    if cx.log.read(|state| state.reminders().is_moving_in) == is_moving_in {
+        return Ok(());
+    }
+    remind(cx, v1::Remind { is_moving_in: Some(is_moving_in), ..Default::default() }).await
 }
 
 /// Has the status report that a forum has messages which cannot be decrypted.

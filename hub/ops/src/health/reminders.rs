@@ -18,6 +18,7 @@ impl Health {
     pub(super) fn add_reminders(&self, report: &mut Report) {
         report.add(self.log.read(unreadable_messages));
         report.add(self.log.read(unfinished_rotation));
+        report.add(self.log.read(unfinished_move));
         report.add(self.log.read(former_archives));
         let keepers = self.log.read(|state| self.mesh.presence.with_former_archive(state));
         report.add(self.log.read(|state| archives_set_aside(state, &keepers)));
@@ -51,6 +52,12 @@ impl Health {
 fn unfinished_rotation(state: &HubState) -> Option<v1::Problem> {
     let text = "`hubctl rotate --all` has not finished, so leaked keys, passes and sessions still work. Unless it is running now, run it again";
     state.secrets().is_unfinished.then(|| Kind::RotationUnfinished.problem(text.to_owned()))
+}
+
+fn unfinished_move(state: &HubState) -> Option<v1::Problem> {
+    let text = "`hubctl move-in` has not finished, so forums, messages, images or accounts of the old server are missing. Unless it is \
+                running now, run it again in the same folder. To give the move up, run `hubctl accept move-unfinished`";
+    state.reminders().is_moving_in.then(|| Kind::MoveUnfinished.problem(text.to_owned()))
 }
 
 /// Lists those of these peers that are not removed. Returns `None` if there are none.

@@ -66,9 +66,9 @@ pub fn align(
             Err(_) => refused += 1,
         }
     }
-    for noted in &notes.extras {
-        refused += usize::from(store_extras(state, noted).is_err());
-    }
+    // A prefix may have passed from one site to another, so a site that is refused is tried again after all others.
+    let again: Vec<_> = notes.extras.iter().filter(|noted| store_extras(state, noted).is_err()).collect();
+    refused += again.into_iter().filter(|noted| store_extras(state, noted).is_err()).count();
     for guest in &notes.guests {
         let sessions = v1::StoreSessions { sessions: vec![guest.clone()] };
         refused += usize::from(apply(state, Body::StoreSessions(sessions)).is_err());

@@ -22,16 +22,25 @@ pub(super) fn change(state: &HubState, command: v1::ChangeSiteWithExtras) -> Dec
     let mut decision = sites::change(state, scope, expected_version, store, remove)?;
     // A command that comes a second time changes nothing.
     if !decision.changes.is_empty() {
+        if extras.prefixes.iter().any(|prefix| is_taken(state, scope, prefix)) {
+            return Err(sites::outdated());
+        }
         decision.changes.push(stored(state, scope, extras)?);
     }
     Ok(decision)
 }
 
-/// Gives a restored site the extras of its backup. A site that has its own keeps them.
+/// Gives a restored site the extras of its backup. A site that has its own keeps them, and so does one that holds a prefix.
 pub(super) fn restore(state: &HubState, saved: v1::ExtrasOfSite) -> Result<Option<Change>, v1::Rejection> {
-    let (site, extras) = Scope::from_bytes(&saved.site).zip(saved.extras).ok_or_else(malformed)?;
+    let (site, mut extras) = Scope::from_bytes(&saved.site).zip(saved.extras).ok_or_else(malformed)?;
+    extras.prefixes.retain(|prefix| !is_taken(state, site, prefix));
     let lacks_extras = state.sites.site(site).is_some() && state.sites.extras().get(site).is_none();
     lacks_extras.then(|| stored(state, site, extras)).transpose()
+}
+
+/// Returns whether a prefix overlaps one that another site holds.
+fn is_taken(state: &HubState, site: Scope, prefix: &str) -> bool {
+    state.sites.extras().overlap(prefix.as_bytes()).is_some_and(|(_, holder)| holder != site)
 }
 
 fn stored(state: &HubState, site: Scope, extras: v1::SiteExtras) -> Result<Change, v1::Rejection> {

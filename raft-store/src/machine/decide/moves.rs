@@ -61,6 +61,7 @@ fn forum_changes(state: &HubState, saved: &v1::ForumDetails) -> Vec<Change> {
         owner: forum.access.owner.or(owner),
         claim: if saved.is_claimed { Claim::Made } else { forum.access.claim },
         is_assisted: forum.access.is_assisted || saved.is_assisted,
+        is_moved_in: forum.access.is_moved_in || saved.is_moved_in,
         ..forum.access.clone()
     };
     let mut changes = vec![Change::AccessSet { forum: forum.id, access }];

@@ -70,7 +70,7 @@ pub(super) fn decide(state: &HubState, request: RequestId, command: SiteCommand)
 }
 
 /// The proposing hub has decided on a state that has changed since.
-fn outdated() -> v1::Rejection {
+pub(super) fn outdated() -> v1::Rejection {
     rejection(RejectionCode::NotCaughtUp, 0, 0)
 }
 

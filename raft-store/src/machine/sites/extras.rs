@@ -14,6 +14,8 @@ use prost::Message;
 pub struct Extras {
     by_site: OrdMap<Scope, Arc<v1::SiteExtras>>,
     awaiting_welcome: OrdSet<Scope>,
+    /// No prefix begins another one.
+    by_prefix: OrdMap<Vec<u8>, Scope>,
     bytes: u64,
 }
 
@@ -42,6 +44,19 @@ impl Extras {
         self.awaiting_welcome.iter().copied()
     }
 
+    /// Returns the prefix with which a name begins, and the site that holds it.
+    pub fn prefix_of(&self, name: &[u8]) -> Option<(&[u8], Scope)> {
+        // Whatever sorts between a prefix and a name that begins with it would overlap that prefix.
+        let (prefix, site) = self.by_prefix.get_prev(name)?;
+        name.starts_with(prefix).then_some((prefix, *site))
+    }
+
+    /// Returns a prefix that begins or continues this one, and the site that holds it.
+    pub fn overlap(&self, prefix: &[u8]) -> Option<(&[u8], Scope)> {
+        let longer = self.by_prefix.get_next(prefix).filter(|(next, _)| next.starts_with(prefix));
+        self.prefix_of(prefix).or(longer.map(|(next, site)| (next.as_slice(), *site)))
+    }
+
     /// Returns the number of sites that have extras.
     pub fn count(&self) -> usize {
         self.by_site.len()
@@ -60,11 +75,50 @@ impl Extras {
         if extras.awaits_welcome {
             self.awaiting_welcome.insert(site);
         }
+        for prefix in &extras.prefixes {
+            self.by_prefix.insert(prefix.as_bytes().to_vec(), site);
+        }
         self.by_site.insert(site, Arc::new(extras));
     }
 
     pub(super) fn remove(&mut self, site: Scope) {
         self.awaiting_welcome.remove(&site);
-        self.bytes -= self.by_site.remove(&site).map_or(0, |extras| extras.encoded_len() as u64);
+        let Some(extras) = self.by_site.remove(&site) else { return };
+        self.bytes -= extras.encoded_len() as u64;
+        for prefix in &extras.prefixes {
+            self.by_prefix.remove(prefix.as_bytes());
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_prefix_is_found_among_its_neighbours_and_goes_with_its_site() {
+        let (shop, blog) = (Scope([1; 16]), Scope([2; 16]));
+        let with = |prefixes: &[&str]| v1::SiteExtras {
+            prefixes: prefixes.iter().map(|prefix| (*prefix).to_owned()).collect(),
+            ..Default::default()
+        };
+        let mut extras = Extras::default();
+        extras.store(shop, with(&["shop_", "zoo"]));
+        extras.store(blog, with(&["shop-", "shops_"]));
+
+        for (text, holder, overlapping) in [
+            ("shop_1", Some(shop), Some(shop)),
+            ("shop_", Some(shop), Some(shop)),
+            ("shop-ü", Some(blog), Some(blog)),
+            ("shops", None, Some(blog)),
+            ("Shop_1", None, None),
+            ("shopping", None, None),
+            ("zo", None, Some(shop)),
+        ] {
+            assert!(extras.prefix_of(text.as_bytes()).map(|(_, site)| site) == holder, "{text}");
+            assert!(extras.overlap(text.as_bytes()).map(|(_, site)| site) == overlapping, "{text}");
+        }
+        extras.remove(shop);
+        assert!(extras.prefix_of(b"shop_1").is_none());
     }
 }

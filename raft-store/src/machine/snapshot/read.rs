@@ -79,6 +79,7 @@ pub(super) fn state(frames: &mut Reader<'_>, known: u32) -> Read<HubState> {
         head.unreadable_forums.iter().copied().filter_map(ForumId::new).collect();
     state.reminders.backups_ms.clone_from(&head.backups_ms);
     state.reminders.final_backup_ms = head.final_backup_ms;
+    state.reminders.is_moving_in = head.is_moving_in;
     state.plugins_change_texts = head.plugins_change_texts;
     state.is_open_by_choice = head.is_open_by_choice;
     state.is_open_since_upgrade = head.is_open_since_upgrade;
@@ -346,6 +347,7 @@ fn read_access(frame: ForumFrame) -> Access {
         is_assisted: frame.assisted,
         is_writable: frame.writable,
         read_only: frame.read_only,
+        is_moved_in: frame.moved_in,
     }
 }
 

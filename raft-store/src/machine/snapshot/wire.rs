@@ -125,6 +125,8 @@ pub(super) struct Head {
     pub is_open_since_upgrade: bool,
     #[prost(message, optional, tag = "73")]
     pub configuration: Option<v1::Configuration>,
+    #[prost(bool, tag = "74")]
+    pub is_moving_in: bool,
 }
 
 /// Some tombstones, entries of the index of authors, or hashes of edited texts: two numbers of each.
@@ -420,6 +422,8 @@ pub(super) struct ForumFrame {
     pub claimant: u32,
     #[prost(bool, optional, tag = "33")]
     pub read_only: Option<bool>,
+    #[prost(bool, tag = "34")]
+    pub moved_in: bool,
 }
 
 #[derive(Clone, PartialEq, Message)]

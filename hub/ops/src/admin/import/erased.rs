@@ -26,7 +26,7 @@ use loop_raft_store::machine::{
     tombstones::{Tombstones, UserTombstone, of_forum},
 };
 
-/// What was deleted, by the ids of one backup. Of an import that is no backup, nothing was.
+/// What was deleted, by the ids of one backup. A repeated move counts as a backup here. Of any other import, nothing was.
 #[derive(Default)]
 pub(super) struct Erased {
     tombstones: Tombstones,
@@ -55,6 +55,9 @@ pub(super) fn restorations(state: &HubState) -> impl Iterator<Item = v1::Restora
 impl Erased {
     /// For the import in `import`, into the group with the id `own`.
     pub fn of(state: &HubState, own: u64, import: &v1::ImportState) -> Self {
+        if let Some(moving) = &import.moving {
+            return Self::of_move(state, moving, &import.joined);
+        }
         let Some((source, scrub)) = import.backup_of.zip(state.scrub()) else { return Self::default() };
         let had = import.had.unwrap_or_default();
         let last = had.message_last;
@@ -83,6 +86,15 @@ impl Erased {
             message_last: last,
             restores: restores.collect(),
         }
+    }
+
+    fn of_move(state: &HubState, moving: &v1::Moving, joined: &[v1::ImportJoined]) -> Self {
+        let places: Vec<Raised> = moving.places.iter().map(Raised::from).collect();
+        // A user who has been merged with an account here is erased with that account.
+        let joined = joined.iter().map(|who| (who.user_id, who.joins_user_id)).collect();
+        let merged = Raised { joined, ..Raised::default() };
+        let restores = places.iter().cloned().chain([merged]).map(|raised| (false, raised)).collect();
+        Self { tombstones: state.tombstones().clone(), places, restores, ..Self::default() }
     }
 
     /// Whether a user of the backup has not been restored to the end yet.

@@ -11,7 +11,7 @@ use loop_proto::{
     v1::{self, backup_step::Step, command::Body, fact::Kind as Row},
 };
 use loop_raft_store::machine::{
-    Forum, HubState, KnownMessages,
+    Forum, HubState,
     sites::{Entry, Value},
 };
 use tokio::time::Instant;
@@ -35,6 +35,12 @@ struct Saved {
     owner: Option<u32>,
     has_password: bool,
     is_empty: bool,
+}
+
+/// Returns whether all messages of a forum were written here. One that is older than its forum came by an import.
+pub(super) fn is_all_new(state: &HubState, forum: &Forum) -> bool {
+    let earliest = (forum.opened_at.seconds().saturating_sub(CLOCK_SLACK_S), 0);
+    state.known_messages(forum.id).is_some_and(|known| known.is_complete() && !known.has_before(earliest))
 }
 
 impl Import<'_> {
@@ -144,6 +150,7 @@ impl Import<'_> {
             let pair = self.pair(state, erased, here, saved);
             let plan = match self.state.backup_of {
                 Some(_) => merge::plan(pair),
+                None if here.occupancy.has_finished() && self.state.moving.is_some() => Plan::AddHistory,
                 None if here.occupancy.has_finished() => {
                     Plan::Refuse("people write in the forum of this name already")
                 }
@@ -178,13 +185,9 @@ impl Import<'_> {
     /// What the rules must know of a forum here and of the backup's.
     fn pair(&self, state: &HubState, erased: &Erased, here: &Forum, saved: &Saved) -> Pair {
         let (is_original, opened_at_s) = (erased.is_same_forum(saved.id, here.id), here.opened_at.seconds());
-        // A message that is older than its forum came by an import.
-        let is_all_new = |known: KnownMessages| {
-            known.is_complete() && !known.has_before((opened_at_s.saturating_sub(CLOCK_SLACK_S), 0))
-        };
         // A group from before scrubs has no notes of its restores, so it recognises none of a backup's messages or users.
         let has_notes = state.scrub().is_some();
-        let content = match state.known_messages(here.id).is_some_and(is_all_new) {
+        let content = match is_all_new(state, here) {
             _ if is_original || erased.has_history(state, here.id) => Content::Shared,
             _ if !here.occupancy.has_finished() => Content::Empty,
             true if has_notes => Content::New,

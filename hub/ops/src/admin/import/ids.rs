@@ -31,7 +31,7 @@ impl Import<'_> {
         self.state.had = Some(head);
         self.state.first_new_forum_id = self.cx.log.read(HubState::ids).forum;
         if self.state.backup_of.is_none() {
-            return self.set_ids_apart(head, None).await.map(|()| None);
+            return self.set_ids_apart(head, None).await.map(|_| None);
         }
         let order = self.order(head);
         // Hubs and hubctl of release 1.0.0 read this.
@@ -47,21 +47,24 @@ impl Import<'_> {
         if self.state.is_drill && order == Order::First && is_unused {
             self.propose(Step::Drill(true), None).await?;
         }
-        loop {
-            let erased = self.erased();
-            let had = || erased.places.iter().map(|range| range.had);
-            let messages = had().map(|had| (had.message_first, had.message_last));
-            let (message_first, message_last) =
-                first_uncovered((head.message_first, head.message_last), messages);
-            let users = had().map(|had| (had.user_first, had.user_last));
-            let (user_first, user_last) = first_uncovered((head.user_first, head.user_last), users);
-            if message_first == 0 && user_first == 0 && !erased.places.is_empty() {
-                return Ok(None);
-            }
-            let uncovered = v1::ImportHead { message_first, message_last, user_first, user_last };
+        while let Some(uncovered) = self.uncovered(head) {
             self.set_ids_apart(uncovered, self.state.backup_of).await?;
             fresh(self.cx).await?;
         }
+        Ok(None)
+    }
+
+    /// Returns the lowest ids of a file that have no place here yet, or `None` if all have one.
+    pub fn uncovered(&self, head: v1::ImportHead) -> Option<v1::ImportHead> {
+        let places = self.erased().places;
+        let had = || places.iter().map(|range| range.had);
+        let messages = had().map(|had| (had.message_first, had.message_last));
+        let (message_first, message_last) =
+            first_uncovered((head.message_first, head.message_last), messages);
+        let users = had().map(|had| (had.user_first, had.user_last));
+        let (user_first, user_last) = first_uncovered((head.user_first, head.user_last), users);
+        let is_covered = message_first == 0 && user_first == 0 && !places.is_empty();
+        (!is_covered).then_some(v1::ImportHead { message_first, message_last, user_first, user_last })
     }
 
     /// Tells hubctl what earlier backups have brought, if this is a later one.
@@ -96,7 +99,11 @@ impl Import<'_> {
     }
 
     /// The numbers stay as they are where the group has given out none of them yet. `noted_for`: the group of a backup.
-    async fn set_ids_apart(&mut self, head: v1::ImportHead, noted_for: Option<u64>) -> Result<(), Status> {
+    pub async fn set_ids_apart(
+        &mut self,
+        head: v1::ImportHead,
+        noted_for: Option<u64>,
+    ) -> Result<v1::Restoration, Status> {
         for tried in 0..TRIES {
             fresh(self.cx).await?;
             let next = self.cx.log.read(HubState::ids);
@@ -125,7 +132,7 @@ impl Import<'_> {
                         users_below,
                         "an operator imports a server; its numbers are raised by these"
                     );
-                    return Ok(());
+                    return Ok(of);
                 }
                 Err(no) if no.code() == Code::Aborted => {}
                 Err(no) => return Err(no),

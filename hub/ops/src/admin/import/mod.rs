@@ -10,6 +10,7 @@ mod forums;
 mod id_ranges;
 mod ids;
 mod merge;
+mod moving;
 mod pace;
 mod people;
 mod piece;
@@ -29,7 +30,7 @@ use self::{
     pace::let_peers_catch_up,
     piece::{FULL, Import, damaged},
 };
-use super::context::AdminContext;
+use super::{context::AdminContext, reminders::note_move};
 
 fn check_room(cx: &AdminContext) -> Result<(), Status> {
     if cx.log.is_short_of_disk() {
@@ -100,6 +101,11 @@ pub(super) async fn import(cx: &AdminContext, asked: v1::ImportRequest) -> Resul
         Part::Withdrawal(part) => import.withdraw(part).await?,
         Part::Rejoin(after) => import.rejoin(after).await?,
         Part::End(_) => import.end().await?,
+        Part::MoveHead(head) => import.begin_move(head).await?,
+        Part::MovedAccount(account) => import.moved_account(account).await?,
+        Part::MovedForum(forum) => import.moved_forum(forum).await?,
+        Part::MovedMessages(messages) => import.moved_messages(messages).await?,
+        Part::MoveEnd(_) => note_move(cx, false).await.map(|()| None)?,
         Part::HasConfined(_) => {
             return Err(Status::failed_precondition(
                 "this backup has confined forums: restore it with the hubctl of the hubs' version",

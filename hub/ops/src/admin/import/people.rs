@@ -133,14 +133,18 @@ impl Import<'_> {
         Ok(remark)
     }
 
-    fn leave_out_account(&mut self, account: &v1::ImportAccount, why: &str) -> LeftOut {
+    pub fn leave_out_account(&mut self, account: &v1::ImportAccount, why: &str) -> LeftOut {
         self.totals().accounts_left_out += 1;
         Some(format!("the account of {:?}: {why}", account.email))
     }
 
-    fn why_not_joined(&self) -> String {
+    pub fn why_not_joined(&self) -> String {
         let remedy = match self.state.backup_of {
             Some(_) => "Delete the new one with `hubctl account remove`, and restore again",
+            None if self.state.moving.is_some() => {
+                "To give its owner the old account with its messages, delete the one here with `hubctl account remove`, and run the \
+                 move again"
+            }
             None => {
                 "If it is from an earlier import of the same file, close the forums of that import, delete its accounts with `hubctl \
                  account remove`, and import again"
@@ -175,7 +179,10 @@ impl Import<'_> {
     /// Whether an account was opened while the server waited for this backup. Anybody may have done that.
     fn is_early(&self, erased: &Erased, here: &Account) -> bool {
         let now_s = self.cx.log.read(|state| state.now().seconds());
-        !(erased.places.is_empty() || erased.is_own || here.is_confirmed)
+        let is_restore = self.state.backup_of.is_some() && !erased.places.is_empty();
+        is_restore
+            && !erased.is_own
+            && !here.is_confirmed
             && now_s < here.opened_at.seconds() + EARLY_AGE_MAX_S
     }
 
@@ -213,8 +220,13 @@ impl Import<'_> {
         self.propose(Body::LogOut(v1::LogOut { session_id: NAMING.to_owned() }), None).await
     }
 
+    /// Returns whether a user of the file is somebody who was here before.
+    pub fn is_joined(&self, user: u32) -> bool {
+        self.state.joined.iter().any(|who| who.user_id == user)
+    }
+
     /// Makes a user of the file who they are here. Returns whether the state has room for that.
-    fn join(&mut self, user_id: u32, joins_user_id: u32) -> bool {
+    pub fn join(&mut self, user_id: u32, joins_user_id: u32) -> bool {
         let has_room = self.state.joined.len() < JOINED_MAX;
         self.state.joined.extend(has_room.then_some(v1::ImportJoined { user_id, joins_user_id }));
         has_room

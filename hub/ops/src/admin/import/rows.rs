@@ -56,10 +56,9 @@ impl Import<'_> {
         let stored = match (forum, self.state.merge.clone()) {
             (Some(forum), Some(merge)) => self.merge(&erased, forum, &merge, part.rows).await,
             _ => {
-                let is_repeated = self.state.is_repeated;
-                part.rows.retain(|row| {
-                    !matches!(&row.kind, Some(Row::UserStored(user)) if is_repeated && !erased.is_new_user(user.id))
-                });
+                let is_here =
+                    |user| self.state.is_repeated && !erased.is_new_user(user) || self.is_joined(user);
+                part.rows.retain(|row| !matches!(&row.kind, Some(Row::UserStored(user)) if is_here(user.id)));
                 self.store(&erased, forum, part.rows).await.map(|()| None)
             }
         };
@@ -75,9 +74,11 @@ impl Import<'_> {
         let Some(forum) = forum.filter(|_| !deleted.is_empty() && !is_original) else { return Ok(left_out) };
         self.release_images(&erased, forum, &deleted).await?;
         let count = deleted.len();
-        Ok(left_out.or_else(|| {
-            Some(format!("{count} messages of {forum}: they have been deleted since the backup"))
-        }))
+        let why = match self.state.moving {
+            Some(_) => "they have been deleted here or by an earlier run, or their authors have been erased",
+            None => "they have been deleted since the backup",
+        };
+        Ok(left_out.or_else(|| Some(format!("{count} messages of {forum}: {why}"))))
     }
 
     async fn store(
@@ -94,27 +95,35 @@ impl Import<'_> {
         };
         let messages = count(|row| matches!(row, Row::MessageStored(_)));
         let users = count(|row| matches!(row, Row::UserStored(_)));
-        let forum_id = forum.map_or(0, ForumId::get);
         let placeholders =
             count(|row| matches!(row, Row::MessageStored(message) if ciphertext_in(message).is_some()));
-        let mut rest = self.renumbered(erased, forum, rows)?;
-        // Placeholders are longer than their ciphertexts, so a piece may need several records.
-        let bytes_max = self.cx.log.read(|state| state.bounds().facts_bytes_max);
-        while !rest.is_empty() {
-            let count = rows_that_fit(&rest, bytes_max);
-            let rows = rest.drain(..count).collect();
-            let store = v1::StoreRows { forum_id, rows, newest_record: 0 };
-            if self.state.merge.is_some() {
-                self.propose(Step::Rows(store), forum).await?;
-            } else {
-                self.propose(Body::StoreRows(store), forum).await?;
-            }
-        }
+        self.append(forum, self.renumbered(erased, forum, rows)?).await?;
         if let Some(forum) = forum.filter(|_| placeholders > 0) {
             note_unreadable(self.cx, forum).await?;
         }
         let totals = self.totals();
         (totals.messages, totals.users) = (totals.messages + messages, totals.users + users);
+        Ok(())
+    }
+
+    /// Stores rows that have their ids of here.
+    pub async fn append(&self, forum: Option<ForumId>, mut rest: Vec<v1::Fact>) -> Result<(), Status> {
+        let keeps_owner = self.state.merge.is_some() || self.state.moving.is_some() && forum.is_some();
+        if let Some(forum) = forum.filter(|_| self.state.moving.is_some()) {
+            self.check_not_exposed(forum)?;
+        }
+        // Placeholders are longer than their ciphertexts, so a piece may need several records.
+        let bytes_max = self.cx.log.read(|state| state.bounds().facts_bytes_max);
+        while !rest.is_empty() {
+            let count = rows_that_fit(&rest, bytes_max);
+            let rows = rest.drain(..count).collect();
+            let store = v1::StoreRows { forum_id: forum.map_or(0, ForumId::get), rows, newest_record: 0 };
+            if keeps_owner {
+                self.propose(Step::Rows(store), forum).await?;
+            } else {
+                self.propose(Body::StoreRows(store), forum).await?;
+            }
+        }
         Ok(())
     }
 
@@ -190,7 +199,7 @@ impl Import<'_> {
         Ok(rows.filter(|row| !is_same(row)).count())
     }
 
-    fn leave_out(&mut self, forum: ForumId, messages: usize, why: &str) -> LeftOut {
+    pub fn leave_out(&mut self, forum: ForumId, messages: usize, why: &str) -> LeftOut {
         self.totals().messages_left_out += messages as u64;
         (messages > 0).then(|| format!("{messages} messages of {forum}: {why}"))
     }
@@ -312,6 +321,6 @@ async fn held(
     Ok(None)
 }
 
-fn into_message(row: v1::Fact) -> Option<v1::MessageStored> {
+pub(super) fn into_message(row: v1::Fact) -> Option<v1::MessageStored> {
     if let Some(Row::MessageStored(row)) = row.kind { Some(row) } else { None }
 }

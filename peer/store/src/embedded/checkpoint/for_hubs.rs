@@ -12,7 +12,7 @@ use std::{
 use bytes::Bytes;
 use data_encoding::HEXLOWER_PERMISSIVE;
 use loop_atomjump::{
-    SUBSCRIPTIONS_MAX, email,
+    SUBSCRIPTIONS_MAX,
     encryption::{MessageKey, has_recipient},
     import,
     new_rows::TITLE_CHARS_MAX,
@@ -29,9 +29,8 @@ use super::{
     super::{EmbeddedBackend, store::Snapshot},
     export::{failed, open},
     format::Table,
-    import::LeftOut,
-    losses::{Losses, Party},
-    people::{Access, People},
+    losses::{LeftOut, Losses, Party},
+    people::{Access, People, account},
 };
 use crate::{BackendError, Progress};
 
@@ -40,6 +39,9 @@ const ROW_HEAD_BYTES: usize = 40;
 
 /// Why the end of a forum's text is left out.
 const CUT: &str = "only the end of their title or subscribers' domain, which is longer than hubs allow";
+
+/// Why one of two forums is left out.
+const NAMESAKE: &str = "another forum of the dump has their name, and is taken instead";
 
 /// Why a forum is closed.
 const LOCKED: &str = "only their password, if they have one: it is not known here, so they are closed. `hubctl forum owner` \
@@ -112,6 +114,7 @@ struct Contents {
     /// The forums that their sites close to strangers.
     closed: BTreeSet<ForumKey>,
     keys: Vec<MessageKey>,
+    is_move: bool,
     /// This says to how many forums each user subscribes.
     subscriptions: BTreeMap<u32, u64>,
     messages: u64,
@@ -134,6 +137,7 @@ impl Contents {
         let mut contents = Self {
             closed: people.closed_forums(),
             keys: people.keys,
+            is_move: people.is_move,
             accounts: people.accounts,
             sites: people.sites,
             site_users,
@@ -142,6 +146,7 @@ impl Contents {
         };
         // A folder that has followed no hubs was filled from a dump or a backup, which has its passwords.
         let (has_followed_hubs, changed) = (rows.cursor()? > 0, rows.passwords_changed()?);
+        let forums = if contents.is_move { contents.without_namesakes(rows, forums)? } else { forums };
         for forum in forums {
             if let Some(row) = rows.forum(forum.get())? {
                 let may_have_password = has_followed_hubs && changed.get(&row.id) != Some(&0);
@@ -156,6 +161,31 @@ impl Contents {
             })?;
         }
         Ok(contents)
+    }
+
+    /// Keeps one forum of each name: the first that has messages, or else the first. Two visitors who come at once can open two.
+    fn without_namesakes(
+        &mut self,
+        rows: &Snapshot,
+        mut forums: Vec<ForumId>,
+    ) -> Result<Vec<ForumId>, BackendError> {
+        let mut by_name: BTreeMap<String, Vec<ForumId>> = BTreeMap::new();
+        for forum in &forums {
+            let Some(row) = rows.forum(forum.get())? else { continue };
+            by_name.entry(row.passcode.to_ascii_lowercase()).or_default().push(*forum);
+        }
+        for namesakes in by_name.into_values().filter(|namesakes| namesakes.len() > 1) {
+            let mut ranked = Vec::new();
+            for forum in namesakes {
+                ranked.push((rows.message_ids(forum.get())?.is_empty(), forum));
+            }
+            ranked.sort_unstable();
+            for (_, left) in &ranked[1..] {
+                self.left_out.add_one(Table::Forum, NAMESAKE, Party::Forum(left.get()));
+                forums.retain(|forum| forum != left);
+            }
+        }
+        Ok(forums)
     }
 
     fn add(
@@ -195,9 +225,12 @@ impl Contents {
         self.users.extend(rows.users_of(row.id)?);
         let subscribers = rows.subscriptions(row.id)?;
         let Access { owner, password_hash } = known.get(&key).cloned().unwrap_or_default();
+        let title = if self.is_move { import::without_character_references(&row.title) } else { row.title };
+        let row = v1::ForumStored { title, ..row };
         let (whole, mut row) = (row.clone(), import::forum(row));
         row.password_hash = password_hash.or(row.password_hash.take());
-        if self.messages == messages && subscribers.is_empty() && row.password_hash.is_none() {
+        let is_empty = self.messages == messages && subscribers.is_empty() && row.password_hash.is_none();
+        if is_empty && !self.is_move {
             self.left_out.add_one(
                 Table::Forum,
                 "there is nothing in them; whoever writes there opens them anew",
@@ -228,6 +261,10 @@ impl Contents {
     fn message(&self, mut row: v1::MessageStored) -> Result<v1::MessageStored, &'static str> {
         if is_ciphertext(&row) && decrypt_with(&self.keys, &mut row).is_err() {
             return import::why_useless(&row).map_or(Ok(row), Err);
+        }
+        if self.is_move {
+            row.html = import::without_character_references(&row.html);
+            row.author_name = import::without_character_references(&row.author_name);
         }
         import::message(row)
     }
@@ -342,25 +379,6 @@ fn close_to_strangers(forum_key: Bytes) -> Part {
 fn is_cut(whole: &v1::ForumStored, taken: &v1::ForumStored) -> bool {
     let is_title_full = taken.title.chars().count() >= TITLE_CHARS_MAX;
     (is_title_full && taken.title != whole.title) || taken.subscribers_limit != whole.subscribers_limit
-}
-
-/// The account of a user who has an address; or why there will be none. Without a password, the address may be one that somebody else has
-/// only mentioned: AtomJump keeps those in the same place.
-pub(super) fn account(user: &v1::UserStored) -> Option<Result<v1::ImportAccount, &'static str>> {
-    let address = user.email.as_deref().filter(|address| !address.trim().is_empty())?;
-    let hash = user.password_hash.as_deref().unwrap_or_default();
-    if hash.is_empty() && !user.confirmed {
-        return Some(Err(
-            "the e-mail addresses of these were never confirmed, and have no password; the users are taken without them",
-        ));
-    }
-    let Some(email) = email(address) else {
-        return Some(Err("the e-mail addresses of these are none; the users are taken without them"));
-    };
-    let is_hash = hash.len() == 32 && hash.bytes().all(|byte| byte.is_ascii_hexdigit());
-    let password_hash = if is_hash { hash.to_owned() } else { String::new() };
-    let (user_id, confirmed, name) = (user.id, user.confirmed, String::new());
-    Some(Ok(v1::ImportAccount { user_id, email, password_hash, confirmed, name, opened_at_ms: 0 }))
 }
 
 /// The file in the making.

@@ -2,7 +2,6 @@
 //! nobody else hears of it.
 
 use std::{
-    borrow::Cow,
     collections::BTreeSet,
     path::{Path, PathBuf},
     sync::{
@@ -20,12 +19,11 @@ use super::{
     },
     digest::digest,
     dump::{DumpFiles, ImportOptions},
-    for_hubs::account,
     format::Table,
     install::{Watcher, each_row},
-    losses::{Losses, Party, has_something_to_lose, names},
+    losses::{LeftOut, Losses, Party, has_something_to_lose, names},
+    people::account,
     staging::{FileFailure, Staged, plan},
-    values::NOT_UTF8,
 };
 use crate::{BackendError, Digest, InstallError, Progress, Scope, zone::Zone};
 
@@ -43,42 +41,6 @@ pub struct Imported {
     pub digest: Digest,
     /// Users it concerns.
     pub users: u64,
-}
-
-/// Something of the file that was not taken.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct LeftOut {
-    /// The forum, if it is a whole one.
-    pub forum: Option<ForumId>,
-    /// The table, if it is rows of one that is known.
-    pub table: Option<&'static str>,
-    /// How many rows; of a forum, its messages.
-    pub rows: u64,
-    /// The line of the first in the file, where that says something.
-    pub line: Option<u64>,
-    /// Why.
-    pub reason: Cow<'static, str>,
-    /// The people and forums that lose something by it, such as `ann@example.org (user 7)`.
-    pub names: Vec<String>,
-}
-
-impl LeftOut {
-    /// Says what was left out and why, for an operator.
-    pub fn describe(&self) -> String {
-        let Self { forum, table, rows, line, reason, names: _ } = self;
-        let what = match (forum, table) {
-            (Some(forum), _) => format!("{forum} with {rows} messages"),
-            (None, Some(table)) => format!("{rows} rows of {table}"),
-            (None, None) => format!("{rows} statements for other tables"),
-        };
-        let from = line.map(|line| format!(", the first in line {line}")).unwrap_or_default();
-        format!("{what}{from}: {reason}")
-    }
-
-    /// Whether another export of the same database would have these rows.
-    pub fn is_unreadable(&self) -> bool {
-        self.reason.contains(NOT_UTF8)
-    }
 }
 
 /// What came of a file.

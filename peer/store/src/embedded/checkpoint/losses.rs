@@ -2,16 +2,19 @@
 //!
 //! A *party* is a user or a forum. It is named by its address or title, and by the id that it had on the old server.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    borrow::Cow,
+    collections::{BTreeMap, BTreeSet},
+};
 
 use loop_atomjump::import::why_useless;
-use loop_proto::v1;
+use loop_proto::{ids::ForumId, v1};
 
 use super::{
     super::{EmbeddedBackend, store::Snapshot},
-    for_hubs::account,
     format::Table,
-    import::LeftOut,
+    people::account,
+    values::NOT_UTF8,
 };
 use crate::BackendError;
 
@@ -24,6 +27,42 @@ const GUESTS: &str =
     "only the access of these users to their private messages, because they have no account to log in to";
 const DECAY: &str = "only the effect of these forums' decay dates. Nothing is erased until you confirm a date with `hubctl \
                      erase retention --name NAME --confirm-decay`";
+
+/// Something of the file that was not taken.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LeftOut {
+    /// The forum, if it is a whole one.
+    pub forum: Option<ForumId>,
+    /// The table, if it is rows of one that is known.
+    pub table: Option<&'static str>,
+    /// How many rows; of a forum, its messages.
+    pub rows: u64,
+    /// The line of the first in the file, where that says something.
+    pub line: Option<u64>,
+    /// Why.
+    pub reason: Cow<'static, str>,
+    /// The people and forums that lose something by it, such as `ann@example.org (user 7)`.
+    pub names: Vec<String>,
+}
+
+impl LeftOut {
+    /// Says what was left out and why, for an operator.
+    pub fn describe(&self) -> String {
+        let Self { forum, table, rows, line, reason, names: _ } = self;
+        let what = match (forum, table) {
+            (Some(forum), _) => format!("{forum} with {rows} messages"),
+            (None, Some(table)) => format!("{rows} rows of {table}"),
+            (None, None) => format!("{rows} statements for other tables"),
+        };
+        let from = line.map(|line| format!(", the first in line {line}")).unwrap_or_default();
+        format!("{what}{from}: {reason}")
+    }
+
+    /// Whether another export of the same database would have these rows.
+    pub fn is_unreadable(&self) -> bool {
+        self.reason.contains(NOT_UTF8)
+    }
+}
 
 /// A user or a forum, by its id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -7,7 +7,7 @@ use std::{
     path::Path,
 };
 
-use loop_atomjump::encryption::MessageKey;
+use loop_atomjump::{email, encryption::MessageKey};
 use loop_proto::{
     ids::ForumKey,
     import_file::ImportReader,
@@ -21,6 +21,8 @@ pub struct People {
     pub(super) forums: BTreeMap<ForumKey, Access>,
     pub(super) sites: Vec<v1::SiteEntries>,
     pub(super) keys: Vec<MessageKey>,
+    /// The rows are from the dump of an AtomJump server, and join a site.
+    pub(super) is_move: bool,
 }
 
 /// Who may do what in a forum.
@@ -31,7 +33,31 @@ pub(super) struct Access {
     pub password_hash: Option<String>,
 }
 
+/// The account of a user who has an address; or why there will be none. Without a password, the address may be one that somebody else has
+/// only mentioned: AtomJump keeps those in the same place.
+pub(super) fn account(user: &v1::UserStored) -> Option<Result<v1::ImportAccount, &'static str>> {
+    let address = user.email.as_deref().filter(|address| !address.trim().is_empty())?;
+    let hash = user.password_hash.as_deref().unwrap_or_default();
+    if hash.is_empty() && !user.confirmed {
+        return Some(Err(
+            "the e-mail addresses of these were never confirmed, and have no password; the users are taken without them",
+        ));
+    }
+    let Some(email) = email(address) else {
+        return Some(Err("the e-mail addresses of these are none; the users are taken without them"));
+    };
+    let is_hash = hash.len() == 32 && hash.bytes().all(|byte| byte.is_ascii_hexdigit());
+    let password_hash = if is_hash { hash.to_owned() } else { String::new() };
+    let (user_id, confirmed, name) = (user.id, user.confirmed, String::new());
+    Some(Ok(v1::ImportAccount { user_id, email, password_hash, confirmed, name, opened_at_ms: 0 }))
+}
+
 impl People {
+    /// Returns what a move knows of people, which is nothing beside the dump. Its empty forums come along, because they join a site.
+    pub fn of_move() -> Self {
+        Self { is_move: true, ..Self::default() }
+    }
+
     /// Reads the file that `hubctl backup` has written beside the forums.
     pub fn read(file: &Path) -> io::Result<Self> {
         let mut parts = ImportReader::new(BufReader::new(File::open(file)?))?;
@@ -62,6 +88,11 @@ impl People {
                 | Part::Survey(_)
                 | Part::Withdrawal(_)
                 | Part::Rejoin(_)
+                | Part::MoveHead(_)
+                | Part::MovedAccount(_)
+                | Part::MovedForum(_)
+                | Part::MovedMessages(_)
+                | Part::MoveEnd(_)
                 | Part::End(_) => {}
             }
         }

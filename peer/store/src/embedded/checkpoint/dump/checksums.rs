@@ -1,7 +1,7 @@
 //! Verifies a folder against its `SHA256SUMS`, which `hubctl backup` writes last.
 
 use std::{
-    fs::File,
+    fs::{self, File},
     io::{self, Read},
     path::Path,
 };
@@ -10,7 +10,7 @@ use data_encoding::HEXLOWER;
 use loop_net::{paths, settings::decode_lossy};
 use sha2::{Digest, Sha256};
 
-use super::{compression::invalid, files::is_special};
+use super::compression::invalid;
 
 /// The list of checksums.
 pub const SUMS: &str = "SHA256SUMS";
@@ -21,6 +21,11 @@ pub const CONTENTS: &str = "backup.json";
 const SUMS_BYTES_MAX: u64 = 256 << 20;
 
 const REMEDY: &str = "take it from another copy, or import the other files one by one";
+
+/// Returns whether this is a named pipe, a device or a socket. Reading one might never end, so it is read only if the operator names it.
+pub(super) fn is_special(path: &Path) -> bool {
+    fs::metadata(path).is_ok_and(|found| !found.is_file() && !found.is_dir())
+}
 
 /// Fails if a listed file that is `expected` in the folder is missing or damaged.
 pub fn verify(folder: &Path, expected: fn(&Path) -> bool) -> io::Result<()> {

@@ -8,7 +8,7 @@ use std::{
 use super::{
     super::format::Table,
     archive::unpack,
-    checksums::{self, CONTENTS, SUMS},
+    checksums::{self, CONTENTS, SUMS, is_special},
     compression::invalid,
 };
 
@@ -98,11 +98,6 @@ impl Drop for DumpFiles {
         // The store removes what is left when it is opened next.
         let _ = fs::remove_dir_all(&self.unpacked);
     }
-}
-
-/// Returns whether this is a named pipe, a device or a socket. Reading one might never end, so it is read only if the operator names it.
-pub(super) fn is_special(path: &Path) -> bool {
-    fs::metadata(path).is_ok_and(|found| !found.is_file() && !found.is_dir())
 }
 
 /// The file's name in lower case, without the ending of its compression.
