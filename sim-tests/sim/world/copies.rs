@@ -204,9 +204,12 @@ impl World {
             let tamper = self.peer_of(peer).map(|peer| &self.peers[peer].tamper);
             let lied = tamper.is_some_and(|tamper| tamper.take_misreport(forum) || tamper.faked_forum(forum));
             let is_refused = lied && before.unconfirmed.contains(&peer);
+            // Hubs know a copy only by the rows that it sends, so they must replace one that sends wrong rows.
+            let seems_damaged = tamper.is_some_and(|tamper| tamper.falsifies_rows());
             // An outdated one lacks something, even if that is no message. So does one with a rotten row.
             let live = !before.outdated.contains(&peer)
                 && !is_refused
+                && !seems_damaged
                 && self.peer_of(peer).is_none_or(|peer| !self.rotten.contains(&peer))
                 && self.is_surely_connected(peer)
                 && self.is_complete(forum, peer)?;

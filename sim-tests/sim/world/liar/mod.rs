@@ -149,6 +149,11 @@ impl MessageTamper {
         self.0.lock().misreported.remove(&forum)
     }
 
+    /// Returns whether it sends other rows than it has, and has done so already.
+    pub fn falsifies_rows(&self) -> bool {
+        self.told() > 0 && PLAUSIBLE.into_iter().any(|lie| self.tells(lie))
+    }
+
     fn tells(&self, lie: Lie) -> bool {
         self.0.lock().lie == Some(lie)
     }
