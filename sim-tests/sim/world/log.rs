@@ -46,6 +46,8 @@ pub struct Logged {
     pub fed_back: Vec<String>,
     /// Peers, by id, that have sent other rows than were written, by the word of a hub that is certain of it.
     pub found_out: BTreeSet<u32>,
+    /// These peers, by id, have lost a copy that a hub has found to be bad.
+    pub replaced_as_bad: Vec<u32>,
 }
 
 /// Listens for as long as the guard lives, on this thread.
@@ -170,6 +172,7 @@ impl Subscriber for Listener {
             }
             logged.greeted.extend(greeted(&fields));
             logged.levelled.extend(levelled(&fields));
+            logged.replaced_as_bad.extend(replaced_as_bad(&fields));
             logged.found_out.extend(found_out(&fields));
             if fields.text.contains("the feed went back") {
                 logged.fed_back.push(node.clone());
@@ -197,6 +200,14 @@ fn without_random_folder(text: &str) -> String {
 /// The peer of which a hub says that it has connected.
 fn greeted(fields: &Fields) -> Option<u32> {
     let (_, peer) = fields.text.split_once("peer=p").filter(|_| fields.message == "a peer has connected")?;
+    peer.split(' ').next()?.parse().ok()
+}
+
+/// Returns the peer whose copy a hub replaces because it is bad.
+fn replaced_as_bad(fields: &Fields) -> Option<u32> {
+    let is_so =
+        fields.message == "replacing a bad copy of a forum" && fields.text.contains("is_possible=true");
+    let (_, peer) = fields.text.split_once("peer=p").filter(|_| is_so)?;
     peer.split(' ').next()?.parse().ok()
 }
 

@@ -175,6 +175,10 @@ pub(super) fn omissions(world: &mut World) -> Result<(), Failure> {
             return world.settle();
         }
     }
+    // The leader's own check may find the wrong rows first. The liar then loses its copy before a new hub asks for it.
+    if world.logged.lock().replaced_as_bad.iter().any(|peer| Some(*peer) == liar) {
+        return world.settle();
+    }
     Err(Failure(format!("nobody found out that {lie:?} is what peer {liar:?} does")))
 }
 
