@@ -77,8 +77,8 @@ impl Changes {
     /// Returns why the dump may be an older one, an incomplete one, or another server's.
     pub(super) fn doubts(&self, before: &Ledger, dump: &Ledger) -> Vec<String> {
         let mut doubts = Vec::new();
-        let (sent, touched) = (before.messages() as u64, self.messages.changed + self.messages.deleted);
-        if touched > TOUCHED_WITHOUT_WARNING.max(sent / 10) || sent > 1 && touched == sent {
+        let sent = before.messages() as u64;
+        if is_suspicious(self.messages.changed + self.messages.deleted, sent) {
             doubts.push(format!(
                 "this dump changes {} and deletes {} of the {sent} messages that earlier runs have brought. It may be incomplete, \
                  read with another time zone or encoding, or another server's, which needs another --work-dir",
@@ -93,9 +93,7 @@ impl Changes {
             );
         }
         let accounts = before.accounts.len() as u64;
-        if self.accounts.deleted > TOUCHED_WITHOUT_WARNING.max(accounts / 10)
-            || accounts > 1 && self.accounts.deleted == accounts
-        {
+        if is_suspicious(self.accounts.deleted, accounts) {
             doubts.push(format!(
                 "this dump lacks {} of the {accounts} accounts that earlier runs have brought",
                 self.accounts.deleted
@@ -103,6 +101,11 @@ impl Changes {
         }
         doubts
     }
+}
+
+/// Returns whether a dump changes or deletes so many of the `sent` rows that it may be the wrong one.
+fn is_suspicious(touched: u64, sent: u64) -> bool {
+    touched > TOUCHED_WITHOUT_WARNING.max(sent / 10) || sent > 1 && touched == sent
 }
 
 fn deleted_messages(earlier: &ForumMarks, now: Option<&ForumMarks>) -> Vec<u32> {
@@ -157,8 +160,8 @@ impl Difference<'_> {
     }
 
     fn account(&self, account: v1::ImportAccount, emit: Emit<'_>) -> io::Result<()> {
-        let (earlier, now) =
-            (self.before.accounts.get(&account.user_id), self.dump.accounts[&account.user_id]);
+        let earlier = self.before.accounts.get(&account.user_id);
+        let now = self.dump.accounts[&account.user_id];
         if earlier == Some(&now) {
             return Ok(());
         }
@@ -202,7 +205,9 @@ impl Difference<'_> {
         let empty = ForumMarks::default();
         let [earlier, now] = [self.before, self.dump].map(|ledger| ledger.forums.get(&key).unwrap_or(&empty));
 
-        let (mut new, mut changed, mut uncertain) = (Vec::new(), Vec::new(), Vec::new());
+        let mut new = Vec::new();
+        let mut changed = Vec::new();
+        let mut uncertain = Vec::new();
         for row in rows.into_iter().filter_map(|row| row.kind) {
             match row {
                 Row::UserStored(user) if self.before.users.contains(&user.id) => {}
@@ -241,7 +246,8 @@ impl Difference<'_> {
 /// Emits the messages and subscriptions that an earlier run has sent, and that the forum has no more.
 fn gone_rows(forum_key: &Bytes, earlier: &ForumMarks, now: &ForumMarks, emit: Emit<'_>) -> io::Result<()> {
     for deleted in deleted_messages(earlier, Some(now)).chunks(DELETED_MAX) {
-        let (forum_key, deleted) = (forum_key.clone(), deleted.to_vec());
+        let forum_key = forum_key.clone();
+        let deleted = deleted.to_vec();
         emit(Part::MovedMessages(v1::MovedMessages { forum_key, deleted, ..Default::default() }))?;
     }
     let left = earlier.subscribers.keys().filter(|user| !now.subscribers.contains_key(user));

@@ -208,10 +208,14 @@ impl MoveIn<'_> {
         self.remove_scratch()?;
         let scratch = self.work_dir.join(SCRATCH);
         fs::create_dir(&scratch).map_err(|error| unwritable(&scratch, &error))?;
-        let (converted, pieces) = (scratch.join("converted.loop"), scratch.join(PIECES));
+        let converted = scratch.join("converted.loop");
+        let pieces = scratch.join(PIECES);
         let converting = {
-            let (dump, options, progress) = (self.dump.to_owned(), self.options.clone(), self.progress);
-            let (rows, converted) = (scratch.join("rows"), converted.clone());
+            let dump = self.dump.to_owned();
+            let options = self.options.clone();
+            let progress = self.progress;
+            let rows = scratch.join("rows");
+            let converted = converted.clone();
             spawn_blocking(move || convert(&dump, &options, &rows, &converted, progress))
         };
         let mut findings = converting.await.map_err(io::Error::other)??;
@@ -221,7 +225,8 @@ impl MoveIn<'_> {
         let mut changes = Changes::between(before, &dump);
         let doubts = changes.doubts(before, &dump);
         if !findings.warnings.is_empty() {
-            let (messages, accounts) = (changes.messages.deleted, changes.accounts.deleted);
+            let messages = changes.messages.deleted;
+            let accounts = changes.accounts.deleted;
             findings.left_out.extend((messages + accounts > 0).then(|| {
                 format!(
                     "the deletion of {messages} messages and {accounts} accounts that this dump lacks, because a dump with warnings \
