@@ -260,6 +260,37 @@ impl Admin {
         ask!(self, manage_site, request)
     }
 
+    /// Returns all pages of one of a site's lists in one reply. `action` asks for a page.
+    pub async fn site_list(
+        &self,
+        site: &str,
+        forum: &str,
+        action: fn(v1::ListPage) -> v1::site_request::Action,
+    ) -> Result<v1::SiteReply, AdminError> {
+        let mut all = v1::SiteReply { more: true, ..Default::default() };
+        while all.more {
+            let lengths = [
+                all.sites.len(),
+                all.forums.len(),
+                all.inbox.len(),
+                all.bans.len(),
+                all.log.len(),
+                all.subscribers.len(),
+            ];
+            let action = Some(action(v1::ListPage { offset: lengths.iter().sum::<usize>() as u32 }));
+            let page =
+                self.site(v1::SiteRequest { site: site.to_owned(), forum: forum.to_owned(), action }).await?;
+            all.sites.extend(page.sites);
+            all.forums.extend(page.forums);
+            all.inbox.extend(page.inbox);
+            all.bans.extend(page.bans);
+            all.log.extend(page.log);
+            all.subscribers.extend(page.subscribers);
+            all.more = page.more;
+        }
+        Ok(all)
+    }
+
     /// The table of sites in pieces, for a backup.
     pub async fn site_entries(&self) -> Result<Vec<v1::SiteEntries>, AdminError> {
         let mut pieces: Vec<v1::SiteEntries> = Vec::new();

@@ -8,7 +8,7 @@ use loop_atomjump::normalize;
 use loop_proto::{
     ids::ForumKey,
     sites::check_prefix,
-    v1::{self, ListPage, NoArguments, site_request::Action},
+    v1::{self, NoArguments, site_request::Action},
 };
 use serde::Serialize;
 
@@ -52,18 +52,6 @@ pub struct MovedSite {
 
 async fn ask(admin: &Admin, site: &str, forum: String, action: Action) -> Result<v1::SiteReply, AdminError> {
     admin.site(v1::SiteRequest { site: site.to_owned(), forum, action: Some(action) }).await
-}
-
-async fn all_sites(admin: &Admin) -> Result<Vec<v1::SiteInfo>, AdminError> {
-    let mut all = Vec::new();
-    loop {
-        let next = ListPage { offset: all.len() as u32 };
-        let page = ask(admin, "", String::new(), Action::ListSites(next)).await?;
-        all.extend(page.sites);
-        if !page.more {
-            return Ok(all);
-        }
-    }
 }
 
 fn name_of(site: &v1::SiteInfo) -> &str {
@@ -122,7 +110,7 @@ impl SiteWishes {
             ));
         }
 
-        let sites = all_sites(admin).await?;
+        let sites = admin.site_list("", "", Action::ListSites).await?.sites;
         let with_id = |id: &String| sites.iter().find(|site| site.id == *id);
         let just_made = sites.iter().find(|site| sent.awaits_site && self.may_have_made(site));
         let remembered = sent.site.as_ref().and_then(with_id).or(just_made);

@@ -36,14 +36,6 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
     }
 
     async fn all_subscribers(&self, forum: &str) -> Result<Vec<v1::SubscriberInfo>, AdminError> {
-        let mut all = Vec::new();
-        loop {
-            let next = v1::ListPage { offset: all.len() as u32 };
-            let page = self.ask_site("", forum, Action::ListSubscribers(next)).await?;
-            all.extend(page.subscribers);
-            if !page.more {
-                return Ok(all);
-            }
-        }
+        Ok(self.admin.site_list("", forum, Action::ListSubscribers).await?.subscribers)
     }
 }
