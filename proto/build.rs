@@ -10,6 +10,7 @@ const SECRET: &[&str] = &[
     ".loop.p2p.v1.Extension",
     "SendMessageRequest",
     "SendMessageReply",
+    "DocumentUpload",
     "ListMessagesRequest",
     "MessageLocator",
     "SearchMessagesRequest",

@@ -12,6 +12,7 @@ pub mod content;
 pub mod credentials;
 pub mod digest;
 pub mod disk_space;
+pub mod documents;
 pub mod exposure;
 pub mod extension;
 pub mod folder_lock;

@@ -217,7 +217,10 @@ impl v1::SiteEntry {
     pub fn users_mut(&mut self) -> Vec<&mut u32> {
         use v1::site_entry::Value;
         match &mut self.value {
-            Some(Value::Site(site)) => std::iter::once(&mut site.owner).chain(&mut site.moderators).collect(),
+            Some(Value::Site(site)) => {
+                let former = site.former_staff.iter_mut().map(|one| &mut one.user_id);
+                std::iter::once(&mut site.owner).chain(&mut site.moderators).chain(former).collect()
+            }
             Some(Value::Member(member)) => vec![&mut member.user_id],
             Some(Value::Ban(ban)) => vec![&mut ban.user_id],
             Some(Value::Block(block)) => vec![&mut block.blocker, &mut block.blocked],

@@ -1,8 +1,8 @@
-//! Pictures that people share: how their addresses are made, and the limits that hubs and peers share.
+//! Pictures and documents that people share: how their addresses are made, and the limits that hubs and peers share.
 
 use std::collections::BTreeSet;
 
-use crate::v1;
+use crate::{documents, v1};
 
 /// Most pictures that are kept below feature level 15. From there on the bound `images` says it.
 pub const UPLOADS_MAX: usize = 20_000;
@@ -19,6 +19,8 @@ const FOLDER: &str = "/images/im/";
 const PREFIX: &str = "upl";
 /// The ending of all of them.
 const ENDING: &str = ".jpg";
+/// Documents are in the same folder, and have this ending.
+const DOCUMENT_ENDING: &str = ".pdf";
 /// What AtomJump's pages put before the ending to see more of a picture.
 const LARGE: &str = "_HI";
 /// What stands for a picture's address where that is nobody's business.
@@ -40,16 +42,18 @@ pub fn forum_of_public_path(path: &str) -> Option<u32> {
     path.strip_prefix(FOLDER)?.strip_prefix(PUBLIC_IN)?.strip_suffix(ENDING)?.parse().ok()
 }
 
-/// One picture. Whoever knows its name may see it.
+/// One picture or document. Whoever knows its name may see it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct UploadName {
     /// Whose picture it is.
     pub user: u32,
     /// Made by chance, so that nobody finds it who was not told.
     pub number: u64,
+    /// Its two files are the [halves](crate::documents) of a PDF.
+    pub is_document: bool,
 }
 
-/// One of the two JPEGs that each picture has.
+/// One of the two files that each upload has. A document is served under the path of its first one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Variant {
     /// What is shown in a message.
@@ -58,14 +62,28 @@ pub enum Variant {
     Large,
 }
 
+const fn ending(is_document: bool) -> &'static str {
+    if is_document { DOCUMENT_ENDING } else { ENDING }
+}
+
 impl UploadName {
+    /// Returns the name of a picture.
+    pub const fn picture(user: u32, number: u64) -> Self {
+        Self { user, number, is_document: false }
+    }
+
     /// The path it is served at.
     pub fn path(self, variant: Variant) -> String {
-        let Self { user, number } = self;
+        let Self { user, number, is_document } = self;
         let size = if variant == Variant::Large { LARGE } else { "" };
         // AtomJump leaves the user out for a visitor who has not written yet.
         let user = if user == 0 { String::new() } else { user.to_string() };
-        format!("{FOLDER}{PREFIX}{user}-{number}{size}{ENDING}")
+        format!("{FOLDER}{PREFIX}{user}-{number}{size}{}", ending(is_document))
+    }
+
+    /// Returns the path at which all of it is served: that of a document, or that of a picture's large size.
+    pub fn best_path(self) -> String {
+        self.path(if self.is_document { Variant::Small } else { Variant::Large })
     }
 
     /// Returns whether an AtomJump server has made this name. Then its user is that server's, and may be somebody else here.
@@ -75,14 +93,15 @@ impl UploadName {
 
     /// The picture that a decoded path names, and in which size.
     pub fn of_path(path: &str) -> Option<(Self, Variant)> {
-        let name = path.strip_prefix(FOLDER)?.strip_prefix(PREFIX)?.strip_suffix(ENDING)?;
+        let is_document = path.ends_with(DOCUMENT_ENDING);
+        let name = path.strip_prefix(FOLDER)?.strip_prefix(PREFIX)?.strip_suffix(ending(is_document))?;
         let (name, variant) = match name.strip_suffix(LARGE) {
             Some(name) => (name, Variant::Large),
             None => (name, Variant::Small),
         };
         let (user, number) = name.split_once('-')?;
-        let name =
-            Self { user: if user.is_empty() { 0 } else { user.parse().ok()? }, number: number.parse().ok()? };
+        let user_id = if user.is_empty() { 0 } else { user.parse().ok()? };
+        let name = Self { user: user_id, number: number.parse().ok()?, is_document };
         // Numbers can be written in other ways, too.
         let is_plain =
             (user.is_empty() || user == name.user.to_string()) && number == name.number.to_string();
@@ -96,31 +115,41 @@ impl UploadName {
 
     /// The same one after the other, however many they are, and in which size.
     pub fn each_in(text: &str) -> impl Iterator<Item = (Self, Variant)> {
-        // Hubs up to release 0.4.0 do not know the names without a user. These come last, so that all hubs count the same others.
-        Self::those_in(text, true).chain(Self::those_in(text, false))
+        // Old logs are replayed through this. Each kind of name comes after those that earlier releases knew, so the same ones count.
+        let with_user = Self::those_in(text, true, ENDING);
+        with_user.chain(Self::those_in(text, false, ENDING)).chain(Self::those_in(
+            text,
+            true,
+            DOCUMENT_ENDING,
+        ))
     }
 
-    fn those_in(text: &str, with_user: bool) -> impl Iterator<Item = (Self, Variant)> {
+    fn those_in(text: &str, with_user: bool, ending: &'static str) -> impl Iterator<Item = (Self, Variant)> {
         text.match_indices(FOLDER).filter_map(move |(at, _)| {
             let (path, rest) = text[at..].split_at(FOLDER.len());
             if rest.strip_prefix(PREFIX)?.starts_with('-') == with_user {
                 return None;
             }
             let is_part = |byte: &u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
-            let name = &rest[..rest.bytes().take_while(is_part).count()];
-            Self::of_path(&[path, name, ENDING].concat()).filter(|_| rest[name.len()..].starts_with(ENDING))
+            let (name, behind) = rest.split_at(rest.bytes().take_while(is_part).count());
+            behind.starts_with(ending).then(|| Self::of_path(&[path, name, ending].concat()))?
         })
     }
 
     /// Reads it from a message.
     pub fn of_wire(wire: &v1::UploadName) -> Self {
-        Self { user: wire.user_id, number: wire.number }
+        Self { user: wire.user_id, number: wire.number, is_document: wire.is_document }
     }
 
     /// The same as a message.
     pub fn to_wire(self) -> v1::UploadName {
-        v1::UploadName { user_id: self.user, number: self.number }
+        v1::UploadName { user_id: self.user, number: self.number, is_document: self.is_document }
     }
+}
+
+/// Returns how many bytes the two files of a document or a picture may have together.
+pub const fn bytes_max(is_document: bool) -> u64 {
+    if is_document { documents::STORED_BYTES_MAX } else { UPLOAD_BYTES_MAX }
 }
 
 /// Returns the path of a picture without what an old server had before it, such as `/loop-server`.
@@ -142,7 +171,7 @@ pub fn is_picture(path: &str) -> bool {
 mod tests {
     use super::*;
 
-    const NAME: UploadName = UploadName { user: 414, number: 123 };
+    const NAME: UploadName = UploadName::picture(414, 123);
 
     #[test]
     fn a_name_is_read_from_its_path_and_from_no_other() {
@@ -165,8 +194,20 @@ mod tests {
     }
 
     #[test]
+    fn a_document_has_another_name_than_the_picture_with_its_number() {
+        let document = UploadName { is_document: true, ..NAME };
+        assert_eq!(document.path(Variant::Small), "/images/im/upl414-123.pdf");
+        let text =
+            format!("http://h{}?name=a.pdf {}", document.path(Variant::Small), NAME.path(Variant::Small));
+        assert_eq!(
+            Vec::from_iter(UploadName::each_in(&text)),
+            [(NAME, Variant::Small), (document, Variant::Small)]
+        );
+    }
+
+    #[test]
     fn the_names_of_an_atomjump_server_are_understood() {
-        let anonymous = UploadName { user: 0, number: 55 };
+        let anonymous = UploadName::picture(0, 55);
         assert_eq!(anonymous.path(Variant::Small), "/images/im/upl-55.jpg");
         let text = format!("http://old/images/im/upl-55_HI.jpg {}", NAME.path(Variant::Small));
         assert_eq!(
@@ -188,7 +229,7 @@ mod tests {
 
     #[test]
     fn a_text_names_the_pictures_whose_addresses_are_in_it() {
-        let other = UploadName { user: 7, number: u64::MAX };
+        let other = UploadName::picture(7, u64::MAX);
         let text = format!(
             "see http://h/api{} and https://x{} é /images/im/upl414-123.jpé /images/im/",
             NAME.path(Variant::Small),
@@ -202,7 +243,7 @@ mod tests {
 
     proptest::proptest! {
         #[test]
-        fn any_text_is_read_without_panic(text in "(/images/im/|upl|[0-9]{1,3}|-|_HI|\\.jpg|é| ){0,30}") {
+        fn any_text_is_read_without_panic(text in "(/images/im/|upl|[0-9]{1,3}|-|_HI|\\.jpg|\\.pdf|é| ){0,30}") {
             for name in UploadName::all_in(&text) {
                 let user = if name.user == 0 { String::new() } else { format!("{PREFIX}{}", name.user) };
                 let written = format!("{user}-{}", name.number);

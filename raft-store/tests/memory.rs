@@ -98,10 +98,15 @@ fn first_of_two_hundred_thousand_images_stays() {
         let file =
             Some(v1::UploadFile { sha256, size: 10_000, holders: vec![1, 2, 3], ..Default::default() });
         let (user, request, number) = (number / 5_000, number + 2, u64::from(number) + 1);
-        let store =
-            v1::StoreUpload { session_id: format!("s{user}"), number, small: file.clone(), large: file };
+        let store = v1::StoreUpload {
+            session_id: format!("s{user}"),
+            number,
+            small: file.clone(),
+            large: file,
+            is_document: false,
+        };
         apply(&mut state, request, Body::StoreUpload(store));
-        let uploads = vec![v1::UploadName { user_id: 414 + user, number }];
+        let uploads = vec![v1::UploadName { user_id: 414 + user, number, is_document: false }];
         apply(&mut state, request, Body::KeepUpload(v1::KeepUpload { forum_id: 178, uploads }));
     }
     let per_image = resident().saturating_sub(start) / u64::from(IMAGES);
@@ -109,5 +114,5 @@ fn first_of_two_hundred_thousand_images_stays() {
     assert!(per_image < 2_048, "{per_image} bytes per image");
     let state = snapshot::decode(&snapshot::encode(&state)).unwrap();
     assert_eq!((state.uploads().len(), state.uploads().unnamed()), (IMAGES as usize, 0));
-    assert!(state.uploads().get(UploadName { user: 414, number: 1 }, Variant::Large).is_some());
+    assert!(state.uploads().get(UploadName::picture(414, 1), Variant::Large).is_some());
 }

@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use loop_atomjump::{
-    Audience, ForumWindow, Message, People, Words, display_name, is_made_up, post::is_to_team,
+    Audience, ForumWindow, Message, People, Words, display_name, is_made_up,
+    post::{is_note, is_to_team},
 };
 use loop_proto::{
     ids::{ForumId, ForumKey},
@@ -19,6 +20,8 @@ pub(crate) struct Standing {
     /// `None` for a visitor.
     role: Option<&'static str>,
     is_signed_on: bool,
+    /// When their last role in the site has ended, in seconds; `None` if they never had one.
+    left_at_s: Option<u64>,
 }
 
 impl Standing {
@@ -26,15 +29,21 @@ impl Standing {
     /// by themselves.
     pub fn allows_keeping_json_of(self, row: &v1::MessageStored) -> bool {
         let message = Message::from_row(row).to_wire(&People::default());
-        let has_saved_name =
-            self.role.is_some() && message.author.is_some_and(|author| is_made_up(&author.name));
+        let has_saved_name = self.was_staff_at(row.shouted_at_s)
+            && message.author.is_some_and(|author| is_made_up(&author.name));
         !has_saved_name && images_in(&message.text).is_empty()
+    }
+
+    fn was_staff_at(self, at_s: u64) -> bool {
+        self.role.is_some() || self.left_at_s.is_some_and(|left_at_s| at_s <= left_at_s)
     }
 }
 
 fn images_in(text: &str) -> BTreeSet<UploadName> {
     // Few texts have a path, and one character is found much faster than a folder's name.
-    if text.contains('/') { UploadName::all_in(text) } else { BTreeSet::new() }
+    let mut names = if text.contains('/') { UploadName::all_in(text) } else { BTreeSet::new() };
+    names.retain(|name| !name.is_document);
+    names
 }
 
 /// Returns whether a row's description needs the forum's people: it may mention somebody, or it is private to one user.
@@ -68,7 +77,7 @@ impl<'a> Describer<'a> {
     pub fn message(&self, row: &v1::MessageStored) -> v1::ChatMessage {
         let mut message = Message::from_row(row).to_wire(self.people);
         if let Some(author) = &mut message.author {
-            self.identify(author);
+            self.identify_at(author, row.shouted_at_s);
         }
         if message.private {
             self.address(row, &mut message);
@@ -89,6 +98,7 @@ impl<'a> Describer<'a> {
 
     /// Says whom a private message is for.
     fn address(&self, row: &v1::MessageStored, message: &mut v1::ChatMessage) {
+        message.note = self.is_note(row).then_some(true);
         if self.is_to_staff(row) {
             message.to_staff = Some(true);
         } else if let Some(user) = message.to {
@@ -104,10 +114,16 @@ impl<'a> Describer<'a> {
         match Message::from_row(row).audience {
             Audience::Subscribers => true,
             // What the team writes to itself names no user.
-            Audience::Address => self.is_by_team(row),
+            Audience::Address => self.is_note(row) || self.is_by_team(row),
             Audience::User(user) => self.is_question(row, user) || self.stands_for_subscribers(row, user),
             _ => false,
         }
+    }
+
+    /// Elsewhere, one of AtomJump's forms can give a row the same address.
+    fn is_note(&self, row: &v1::MessageStored) -> bool {
+        is_note(row)
+            && self.forum_of(row).is_some_and(|forum| self.state.desk_conversation(forum.key).is_some())
     }
 
     fn is_by_team(&self, row: &v1::MessageStored) -> bool {
@@ -161,13 +177,18 @@ impl<'a> Describer<'a> {
         (!self.is_to_staff(row) && self.name_known_to(row, user).is_none()).then_some(user)
     }
 
-    /// Adds what the hubs know of an author. Staff who have given no name get their saved one, or else their site's.
+    /// Adds what the hubs know of somebody now.
     pub fn identify(&self, author: &mut v1::MessageAuthor) {
+        self.identify_at(author, u64::MAX);
+    }
+
+    /// Does the same for the author of a message from this time. Staff who have given no name get their saved one, or else their site's.
+    fn identify_at(&self, author: &mut v1::MessageAuthor, at_s: u64) {
         number_nameless(author);
         let standing = self.standing(author.id);
         author.role = standing.role.map(str::to_owned);
         author.signed_on = standing.is_signed_on.then_some(true);
-        if standing.role.is_some()
+        if standing.was_staff_at(at_s)
             && is_made_up(&author.name)
             && let Some(name) = self.site.and_then(|(site, _)| staff_name(self.state, site, author.id))
         {
@@ -180,7 +201,9 @@ impl<'a> Describer<'a> {
         let role = self.role(user);
         let is_signed_on =
             role.is_none() && self.site.is_some_and(|(site, _)| self.state.sites().sub(site, user).is_some());
-        Standing { role, is_signed_on }
+        let former =
+            self.site.and_then(|(_, record)| record.former_staff.iter().find(|one| one.user_id == user));
+        Standing { role, is_signed_on, left_at_s: former.map(|one| one.left_at_s) }
     }
 
     /// `None` for a visitor.

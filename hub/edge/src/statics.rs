@@ -10,17 +10,23 @@ use data_encoding::HEXLOWER;
 use futures::{
     future::{BoxFuture, FutureExt, Shared},
     stream::{self, BoxStream, StreamExt},
+    try_join,
 };
-use http::{HeaderValue, Method, StatusCode, header::CONTENT_SECURITY_POLICY, request::Parts};
+use http::{
+    HeaderValue, Method, StatusCode,
+    header::{CONTENT_DISPOSITION, CONTENT_SECURITY_POLICY},
+    request::Parts,
+};
 use loop_net::{
     buckets::{Buckets, Pace, seconds},
     callers::counted,
 };
 use loop_proto::{
     content::ContentHash,
+    documents,
     overload::{Refusals, Resource},
     pieces::{self, Part, Pieces},
-    uploads::{UploadName, is_picture, without_mount},
+    uploads::{UploadName, Variant, is_picture, without_mount},
     v1::ContentType,
 };
 use parking_lot::Mutex;
@@ -38,7 +44,7 @@ use super::{
     icons, mount,
     ranges::Wanted,
     route::{RequestPath, Route},
-    shim::{Head, Refusal},
+    shim::{self, Head, Refusal},
     static_dir::{self, StaticDir},
     uploads,
 };
@@ -52,6 +58,9 @@ const TOKEN_BYTES: u64 = 64 * 1024;
 const ADDRESSES_MAX: usize = 65_536;
 /// Files that are on their way at once; for one more, browsers are told to come again.
 const FLIGHTS_MAX: usize = 64;
+
+/// No cache keeps an upload that not everybody may see.
+const PRIVATE: HeaderValue = HeaderValue::from_static("private, no-store");
 
 /// A file on its way from peers, for all who want it.
 type Flight = Shared<BoxFuture<'static, Result<Bytes, CallError>>>;
@@ -131,7 +140,11 @@ impl Statics {
             };
         }
         let reader = Reader { from: head.from, within: config.content_within };
+        let image = without_mount(path).and_then(UploadName::of_path);
         let served = match found {
+            Some(first) if image.is_some_and(|(name, _)| name.is_document) => {
+                self.document(&first, parts, reader).await
+            }
             Some(published) => self.published(&published, parts, reader).await,
             None => match self.gateway.published(&pieces::list_at(path)) {
                 Some(list) => self.in_pieces(path, &list, parts, reader).await,
@@ -142,7 +155,6 @@ impl Statics {
                 },
             },
         };
-        let image = without_mount(path).and_then(UploadName::of_path);
         let is_private = image.is_some_and(|(name, _)| self.gateway.is_private(name));
         let served = served.map(|mut answer| {
             if !is_private {
@@ -195,7 +207,7 @@ impl Statics {
     ) -> Result<Answer, CallError> {
         let mut file = published_file(found);
         if UploadName::of_path(&found.path).is_some_and(|(name, _)| self.gateway.is_private(name)) {
-            file.cache_control = HeaderValue::from_static("private, no-store");
+            file.cache_control = PRIVATE;
         }
         if let Some(unchanged) = file.unchanged(&asked.headers) {
             return Ok(unchanged);
@@ -205,6 +217,31 @@ impl Statics {
         }
         let body = self.body(found, reader).await?;
         Ok(File { body, ..file }.answer(&asked.headers))
+    }
+
+    /// Serves a document as a download, never to be displayed under this server's origin. `first` is its first half.
+    async fn document(
+        self: &Arc<Self>,
+        first: &Published,
+        asked: &Parts,
+        reader: Reader,
+    ) -> Result<Answer, CallError> {
+        let Some((name, Variant::Small)) = UploadName::of_path(&first.path) else { return Ok(not_found()) };
+        let Some(second) = self.gateway.published(&name.path(Variant::Large)) else { return Ok(not_found()) };
+        let halves = try_join!(self.body(first, reader), self.body(&second, reader))?;
+        let file = File {
+            body: documents::join([&halves.0, &halves.1]).into(),
+            content_type: HeaderValue::from_static("application/pdf"),
+            cache_control: PRIVATE,
+            ..published_file(first)
+        };
+
+        let given = shim::query(asked).ok().and_then(|query| query.text("name"));
+        let name = documents::encoded_name(&given.unwrap_or_default());
+        let disposition = HeaderValue::from_str(&format!("attachment; filename*=UTF-8''{name}"));
+        let mut answer = file.answer(&asked.headers);
+        answer.headers_mut().insert(CONTENT_DISPOSITION, disposition.expect("the name is encoded"));
+        Ok(answer)
     }
 
     /// A file that was too large to be published as one. Of it no more is fetched than its reader takes: for a HEAD the list alone, which

@@ -35,7 +35,7 @@ use super::{
     session::Session,
     shim::{self, Head},
 };
-use crate::gateway::{CallError, Gateway, UploadError};
+use crate::gateway::{Attachment, CallError, Gateway, UploadError};
 
 /// What is shown in the place of a picture that is not there: a grey one with a crossed-out frame.
 const MISSING: &[u8] = include_bytes!("../../web/missing.png");
@@ -107,7 +107,7 @@ impl Uploads {
         };
         let sent = picture_in(&parts.headers, form.bytes.clone()).await;
         let Some(sent) = sent else { return told(None, "") };
-        match self.store(sent, &session.key(), None, head.from).await {
+        match self.store(Attachment::Picture(sent), &session.key(), None, head.from).await {
             Ok(path) => told(Some(&format!("{}{path}", head.base_url)), "The picture has been uploaded."),
             Err(UploadError::Refused(why)) => told(None, &why),
             // AtomJump's widget shows the reason only if it comes with status 200.
@@ -129,10 +129,10 @@ impl Uploads {
         self.bodies.read(body, from, waits_for_continue(&parts.headers)).await
     }
 
-    /// Stores a picture for the session with this key. Returns its path.
+    /// Stores an attachment for the session with this key. Returns its path.
     pub async fn store(
         &self,
-        picture: Bytes,
+        sent: Attachment,
         key: &str,
         once: Option<IdempotencyKey>,
         from: IpAddr,
@@ -145,7 +145,7 @@ impl Uploads {
         // Others may have come from there meanwhile.
         let from = counted(from).map(|from| (from, PACE));
         self.taken.take(1, from.as_slice()).map_err(|wait| CallError::TooFast(seconds(wait)))?;
-        let stored = self.gateway.upload(key, picture, once, self.within);
+        let stored = self.gateway.upload(key, sent, once, self.within);
         ask::in_time(stored, self.within, CallError::Timeout).await
     }
 }
@@ -187,14 +187,14 @@ pub fn missing() -> Answer {
 pub async fn picture_in(headers: &HeaderMap, form: Bytes) -> Option<Bytes> {
     let kind = headers.get(CONTENT_TYPE).and_then(|kind| kind.to_str().ok()).unwrap_or_default();
     let sent = match multer::parse_boundary(kind) {
-        Ok(boundary) => in_parts(boundary, form).await?,
+        Ok(boundary) => file_in_parts(boundary, form).await?.0,
         Err(_) => in_pairs(&form)?,
     };
     Some(of_data_url(sent))
 }
 
-/// Of a form in parts: what is in the field `images` or `file`, or in a field that holds a file.
-async fn in_parts(boundary: String, form: Bytes) -> Option<Bytes> {
+/// Returns what is in the field `images` or `file` of a form in parts, or in a field that holds a file, with that file's name.
+pub async fn file_in_parts(boundary: String, form: Bytes) -> Option<(Bytes, Option<String>)> {
     let mut fields = Multipart::new(stream::iter([Ok::<Bytes, Infallible>(form)]), boundary);
     while let Some(mut field) = fields.next_field().await.ok()? {
         let is_picture = field.file_name().is_some()
@@ -202,7 +202,7 @@ async fn in_parts(boundary: String, form: Bytes) -> Option<Bytes> {
         // The whole form is there, so a field comes in one piece.
         let content = field.chunk().await.ok()??;
         if is_picture && !content.is_empty() {
-            return Some(content);
+            return Some((content, field.file_name().map(str::to_owned)));
         }
     }
     None
@@ -219,7 +219,7 @@ fn in_pairs(form: &[u8]) -> Option<Bytes> {
 }
 
 /// What a data URL holds; anything else as it is. Nothing is in one that is malformed, and nothing is no picture.
-fn of_data_url(sent: Bytes) -> Bytes {
+pub fn of_data_url(sent: Bytes) -> Bytes {
     if !sent.starts_with(b"data:") {
         return sent;
     }

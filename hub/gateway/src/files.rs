@@ -21,6 +21,20 @@ pub struct Published {
     pub kind: v1::ContentType,
 }
 
+/// What somebody sends to be stored.
+#[derive(Clone)]
+pub enum Attachment {
+    /// It is meant to be a picture.
+    Picture(Bytes),
+    /// It is meant to be a PDF file, for a message in the forum with this name.
+    Document {
+        /// That forum must be at a support desk.
+        forum: String,
+        /// Its bytes.
+        file: Bytes,
+    },
+}
+
 /// Finds, fetches and stores files.
 pub trait Files: Send + Sync + 'static {
     /// Returns what is published at a path, as far as this hub knows. That counts as a read of the file.
@@ -49,11 +63,11 @@ pub trait Files: Send + Sync + 'static {
         within: Duration,
     ) -> BoxFuture<'a, Result<Bytes, CallError>>;
 
-    /// Stores an image for a session, and returns its path. An image that comes again with its `key` keeps that path.
+    /// Stores an attachment for a session, and returns its path. One that comes again with its `key` keeps that path.
     fn upload<'a>(
         &'a self,
         session: &'a str,
-        sent: Bytes,
+        sent: Attachment,
         key: Option<IdempotencyKey>,
         within: Duration,
     ) -> BoxFuture<'a, Result<String, UploadError>>;

@@ -35,7 +35,7 @@ pub use self::{
     },
     client::{Asker, Client, SessionKind, Target},
     errors::{CallError, ForumError, UploadError},
-    files::{Files, Published},
+    files::{Attachment, Files, Published},
     invitation::{Invitation, InvitationCode},
     messages::{
         Anchor, Change, Downloaded, EventCursor, Events, FINGERPRINT_MARK, Followed, MessageError, Sent,

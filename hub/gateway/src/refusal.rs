@@ -34,14 +34,12 @@ pub enum AccessRefusal {
     NoStaff,
     /// A desk's team writes where no visitor reads.
     NoVisitor,
-    /// A desk's team writes to its staff where a visitor reads everything.
-    VisitorReads,
     /// Somebody outside a desk's team writes to another visitor.
     NotOfTeam,
 }
 
 impl AccessRefusal {
-    const ALL: [Self; 15] = [
+    const ALL: [Self; 14] = [
         Self::Closed,
         Self::UnknownSite,
         Self::MistypedSite,
@@ -55,7 +53,6 @@ impl AccessRefusal {
         Self::AddressOnly,
         Self::NoStaff,
         Self::NoVisitor,
-        Self::VisitorReads,
         Self::NotOfTeam,
     ];
 
@@ -71,9 +68,7 @@ impl AccessRefusal {
             Self::SessionEnded => (StatusCode::UNAUTHORIZED, Code::Unauthenticated),
             Self::NoRecipient => (StatusCode::NOT_FOUND, Code::NotFound),
             Self::AddressOnly => (StatusCode::BAD_REQUEST, Code::InvalidArgument),
-            Self::NoStaff | Self::NoVisitor | Self::VisitorReads => {
-                (StatusCode::CONFLICT, Code::FailedPrecondition)
-            }
+            Self::NoStaff | Self::NoVisitor => (StatusCode::CONFLICT, Code::FailedPrecondition),
             _ => (StatusCode::FORBIDDEN, Code::PermissionDenied),
         }
     }
@@ -92,7 +87,6 @@ impl AccessRefusal {
             Self::AddressOnly => "INVALID_ARGUMENT",
             Self::NoStaff => "NO_STAFF",
             Self::NoVisitor => "NO_VISITOR",
-            Self::VisitorReads => "VISITOR_READS",
             Self::NotOfTeam => "NOT_OF_TEAM",
         }
     }
@@ -139,9 +133,6 @@ impl fmt::Display for AccessRefusal {
             }
             Self::NoVisitor => {
                 "no visitor would get this message: at a desk, give the `user_id` of a conversation as `to`"
-            }
-            Self::VisitorReads => {
-                "the visitor reads what is written to the staff in their conversation: name one colleague in `to`"
             }
             Self::NotOfTeam => {
                 "only a desk's team can write to its visitors: log in as one of the team, or use a bot's token"

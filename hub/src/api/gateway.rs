@@ -12,7 +12,7 @@ use loop_hub_chat::{
 };
 use loop_hub_consensus::log::AgreedLog;
 use loop_hub_edge::gateway::{
-    CallError, Files, Gateway, Hosting, Invitation, InvitationCode, Published, UploadError,
+    Attachment, CallError, Files, Gateway, Hosting, Invitation, InvitationCode, Published, UploadError,
 };
 use loop_hub_fleet::{
     content::{Content, file_at},
@@ -103,16 +103,17 @@ impl HubGateway {
 
 impl Files for HubGateway {
     fn is_restricted(&self, name: UploadName) -> bool {
-        self.log.read(|state| state.is_restricted_name(name))
+        name.is_document || self.log.read(|state| state.is_restricted_name(name))
     }
 
     fn is_private(&self, name: UploadName) -> bool {
-        self.log.read(|state| {
-            state.uploads().upload(name).is_none_or(|image| {
-                let mut forums = image.forums.iter().chain(image.messages.values());
-                state.is_restricted(image) || forums.all(|forum| state.is_shut_out(None, *forum))
+        name.is_document
+            || self.log.read(|state| {
+                state.uploads().upload(name).is_none_or(|image| {
+                    let mut forums = image.forums.iter().chain(image.messages.values());
+                    state.is_restricted(image) || forums.all(|forum| state.is_shut_out(None, *forum))
+                })
             })
-        })
     }
 
     fn published(&self, path: &str) -> Option<Published> {
@@ -156,15 +157,11 @@ impl Files for HubGateway {
     fn upload<'a>(
         &'a self,
         session: &'a str,
-        sent: Bytes,
+        sent: Attachment,
         key: Option<IdempotencyKey>,
         within: Duration,
     ) -> BoxFuture<'a, Result<String, UploadError>> {
-        let deadline = Instant::now() + within;
-        match key {
-            Some(key) => Box::pin(self.uploads.store_once(session, sent, key, deadline)),
-            None => Box::pin(self.uploads.store(session, sent, deadline)),
-        }
+        Box::pin(self.uploads.store(session, sent, key, Instant::now() + within))
     }
 
     fn has_image(&self, path: &str) -> bool {

@@ -3,6 +3,7 @@
 import { h, isolated } from '../chat/view/dom.js';
 import { link } from '../chat/view/parts.js';
 import { ask, chatAddress, failed, isRefusal } from './api.js';
+import { customerButtons } from './customer.js';
 import { button, hint, line } from './dom.js';
 import { banButton, markOf, nameOf } from './messages.js';
 import { person } from './person.js';
@@ -120,7 +121,9 @@ export function conversationView(site, wanted, inbox) {
     resolve.ariaLabel = label;
     const hasMore = now.forum && !site.desk;
     options.replaceChildren(h('summary', { ariaLabel: text('more-options'), title: text('more-options') }, '⋯'), h('div', {},
-      ...(hasMore ? [link(chatAddress(now.forum), text('open-chat'))] : []), banButton(site.id, now, inbox.close)));
+      ...(hasMore ? [link(chatAddress(now.forum), text('open-chat'))] : []),
+      ...customerButtons(site, now, inbox.close),
+      banButton(site.id, now, inbox.close)));
     head.replaceChildren(
       line(back, h('div', { className: 'person' }, h('h2', {}, h('bdi', {}, nameOf(now))), ...markOf(now)), resolve, options),
       factsOf(now),

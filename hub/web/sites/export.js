@@ -1,27 +1,43 @@
-// Saves a whole site as one JSON file.
+// Fetches exports, which hubs send in parts, and saves that of a whole site as one JSON file.
 
 import { saveFile } from '../chat/view/dom.js';
 import { ask, collect, fetchSettings } from './api.js';
 import { text } from './texts.js';
 
+/**
+ * @typedef {{ name: string, at_s: number, user_id: number, text: string, note: boolean }} Exported This is `SiteMessage` of `sites.proto`.
+ */
+
+/**
+ * Asks for all parts of an export. Returns its forums, and the `data` of its first part.
+ * @param {string} site
+ * @param {(from: object) => object} action It returns the action that asks for the part from this position on.
+ */
+export async function fetchExport(site, action) {
+  /** @type {Map<string, Exported[]>} */
+  const forums = new Map();
+  let data = null;
+  for (let next = {}; next;) {
+    const reply = await ask(site, action(next));
+    for (const { name, messages } of reply.export.forums) {
+      forums.set(name, (forums.get(name) ?? []).concat(messages));
+    }
+    data ??= reply.data;
+    ({ next } = reply.export);
+  }
+  return { data, forums: [...forums].map(([name, messages]) => ({ name, messages })) };
+}
+
 /** @param {import('./api.js').Site} site */
 export async function exportSite(site) {
   const list = async (/** @type {string} */ name, more = {}) => (await collect(site.id, (offset) => ({ [`list_${name}`]: { offset, ...more } }), name)).items;
-  /** @type {Map<string, object[]>} */
-  const forums = new Map();
-  for (let next = {}; next;) {
-    const part = (await ask(site.id, { export_site: next })).export;
-    for (const { name, messages } of part.forums) {
-      forums.set(name, (forums.get(name) ?? []).concat(messages));
-    }
-    ({ next } = part);
-  }
+  const { forums } = await fetchExport(site.id, (from) => ({ export_site: from }));
   // Keys and webhooks are passwords, and a file is passed on.
   const { id, desk, settings, support, staff, bots } = site;
   const all = {
     id, desk, settings, support, staff, bots,
     all_settings: await fetchSettings(id),
-    forums: [...forums].map(([name, messages]) => ({ name, messages })),
+    forums,
     conversations: [...await list('conversations'), ...await list('conversations', { done: true })],
     inbox: await list('inbox'),
     bans: await list('bans'),

@@ -26,12 +26,13 @@ pub struct Session<'a> {
     role: Role,
     is_confirmed: bool,
     guests: Option<&'a Guests>,
+    reads_notes: bool,
 }
 
 impl<'a> Session<'a> {
     /// Looks at the record.
     pub fn of(record: Option<&'a v1::SessionRecord>) -> Self {
-        Self { record, role: Role::default(), is_confirmed: false, guests: None }
+        Self { record, ..Self::default() }
     }
 
     /// The same, in the forum it looks at.
@@ -49,7 +50,17 @@ impl<'a> Session<'a> {
         Self { guests: Some(guests), ..self }
     }
 
-    /// Returns those guests.
+    /// Returns the same session, which may or may not read the notes in the forum.
+    pub fn reading_notes(self, reads_notes: bool) -> Self {
+        Self { reads_notes, ..self }
+    }
+
+    /// Returns whether it reads the notes in the forum.
+    pub fn reads_notes(self) -> bool {
+        self.reads_notes
+    }
+
+    /// Returns the guests whose messages its user has inherited.
     pub fn guests(self) -> Guests {
         self.guests.cloned().unwrap_or_default()
     }

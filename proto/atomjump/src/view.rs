@@ -12,6 +12,7 @@ use crate::{
     guests::Guests,
     list::{KeptList, ListForm},
     names,
+    post::is_note,
     request::is_nobodys,
     shown::{Changed, KeptChange, Shown},
 };
@@ -33,12 +34,14 @@ pub struct Viewer<'a> {
     pub group: Option<u32>,
     /// The guests whose messages in this forum are the user's.
     pub guests: Guests,
+    /// Whether it is one of a desk's staff, who read one another's notes.
+    pub reads_notes: bool,
 }
 
 impl<'a> Viewer<'a> {
     /// Returns a viewer who is in no group, and has inherited nothing.
     pub const fn new(user: Option<u32>, ip: &'a str) -> Self {
-        Self { user, ip, group: None, guests: Guests::NONE }
+        Self { user, ip, group: None, guests: Guests::NONE, reads_notes: false }
     }
 
     /// Whether the row may be shown. Many sessions share an address, so only a user's id gives access to a private row.
@@ -70,6 +73,7 @@ impl<'a> Viewer<'a> {
 
     fn is_recipient(&self, row: &v1::MessageStored) -> bool {
         row.whisper_to_id.is_some_and(|to| self.is_user(to) || self.group == Some(to))
+            || self.reads_notes && is_note(row)
     }
 
     /// Returns whether this is the viewer's user, or one of their guests.
@@ -262,6 +266,14 @@ mod tests {
         assert!(!viewer(9).sees(&row));
         let public = whisper("", None);
         assert!(Viewer { user: None, ..viewer(9) }.sees(&public) && !viewer(7).is_whisper(&public));
+    }
+
+    #[test]
+    fn a_note_is_seen_by_its_author_and_the_staff() {
+        let note = whisper("0.0.0.2", None);
+        let staff = Viewer { reads_notes: true, ..viewer(9) };
+        assert!(viewer(7).sees(&note) && staff.sees(&note) && !viewer(9).sees(&note));
+        assert!(!staff.sees(&whisper("0.0.0.2", Some(8))) && !staff.sees(&whisper("0.0.0.0", None)));
     }
 
     #[test]

@@ -184,6 +184,7 @@ impl HubState {
         let key = forum.and_then(|forum| self.forum(forum)).map(|forum| forum.key);
         Visitor {
             guests: session.map(|session| self.guests_in(key, session.user_id)).unwrap_or_default(),
+            reads_notes: key.is_some_and(|key| self.reads_notes(session_id, key)),
             session: session.cloned(),
             role: role.unwrap_or_default(),
             is_confirmed: account.flatten().is_some_and(|account| account.is_confirmed),

@@ -326,7 +326,7 @@ fn keep_upload(wire: &v1::KeepUpload) -> Result<Command, Unreadable> {
 fn restore_uploads(wire: &v1::RestoreUploads) -> Result<Command, Unreadable> {
     at_most("uploads", wire.uploads.len(), FILES_PER_COMMAND_MAX)?;
     let uploads: BTreeMap<_, _> = known(wire.uploads.iter().map(Upload::of_wire).collect())?;
-    if uploads.len() < wire.uploads.len() || !uploads.values().all(Upload::is_fine) {
+    if uploads.len() < wire.uploads.len() || !uploads.iter().all(|(name, upload)| upload.is_fine(*name)) {
         return Err(Unreadable::UnknownValue("uploads"));
     }
     Ok(Command::RestoreUploads(uploads))

@@ -138,13 +138,15 @@ impl HubState {
         forums.peek().is_some() && !image.is_pinned && forums.all(|id| self.forum(*id).is_some_and(&is_such))
     }
 
-    /// Lets all peers have the images that these facts show to everybody.
+    /// Lets all peers have the images that these facts show to everybody. A document stays private wherever its address is posted.
     pub(super) fn publish_images(&mut self, forum: ForumId, facts: &[v1::Fact]) {
         for fact in facts {
             let Some(v1::fact::Kind::MessageStored(row)) = &fact.kind else { continue };
             let is_public =
                 row.active && row.status() == v1::MessageStatus::Final && row.whisper_to_address.is_empty();
-            for (name, _) in UploadName::each_in(&row.text).take_while(|_| is_public) {
+            for (name, _) in
+                UploadName::each_in(&row.text).take_while(|(name, _)| is_public && !name.is_document)
+            {
                 let is_withheld = self.uploads.upload(name).is_some_and(|image| image.is_withheld);
                 let is_for_all = |forum: &Forum| {
                     !self.is_confined(forum)

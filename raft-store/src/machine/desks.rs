@@ -17,6 +17,13 @@ impl HubState {
         self.site_role(site, session_id) > SiteRole::Visitor || self.bot(site, session_id).is_some()
     }
 
+    /// Returns whether a session reads the notes in a forum. A bot needs the right to moderate, because one that passes a
+    /// conversation on to its visitor would pass them on too.
+    pub fn reads_notes(&self, session_id: &str, forum: ForumKey) -> bool {
+        let is_conversation = self.desk_conversation(forum).is_some();
+        is_conversation && self.forum_by_key(forum).is_some_and(|id| self.moderates(session_id, id))
+    }
+
     /// The name of the forum in which a visitor has a conversation at a desk.
     pub fn conversation_forum(&self, desk: Scope, session_id: &str) -> Option<&str> {
         self.forum_of_visitor(desk, self.session(session_id)?.user_id, None)

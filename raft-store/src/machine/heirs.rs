@@ -44,6 +44,11 @@ impl HubState {
         is_named(self.person_in(forum, author)) || self.desk_conversation(forum).is_none() && is_named(author)
     }
 
+    /// Returns whether a forum is the conversation at a desk of a user whom `is_meant` picks.
+    pub fn is_own_conversation(&self, forum: ForumKey, is_meant: impl Fn(u32) -> bool) -> bool {
+        self.desk_conversation(forum).is_some_and(|entry| is_meant(entry.holder()))
+    }
+
     /// Returns the entry of a forum that is a visitor's own at a desk, also if that desk has been removed.
     pub fn desk_conversation(&self, forum: ForumKey) -> Option<&v1::SiteForum> {
         let in_site = self.sites.of_forum(forum).and_then(|site| self.sites.forum(site, forum));

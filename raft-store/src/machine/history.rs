@@ -22,6 +22,9 @@ pub fn needed_level(body: &Body) -> u32 {
         Body::OpenForum(open) if open.is_claimable => RELEASE_2_0,
         Body::ChangeForum(change) if change.claimant != 0 => RELEASE_2_0,
         Body::LogIn(log_in) if log_in.inherits => RELEASE_2_0,
+        Body::StoreUpload(store) if store.is_document => RELEASE_2_0,
+        Body::RestoreUploads(restore) if restore.uploads.iter().any(is_document) => RELEASE_2_0,
+        Body::ScreenedTask(task) if task.sender.as_ref().is_some_and(|sender| sender.is_note) => RELEASE_2_0,
 
         Body::OpenForum(open) if open.confinement.is_some() => RELEASE_0_2,
         Body::AskMail(ask) if ask.kind == v1::MailKind::NewAddress as i32 => RELEASE_0_2,
@@ -106,6 +109,10 @@ fn is_unfinished_message(row: &v1::Fact) -> bool {
     matches!(&row.kind, Some(v1::fact::Kind::MessageStored(message)) if message.status == typing)
 }
 
+fn is_document(upload: &v1::Upload) -> bool {
+    upload.name.is_some_and(|name| name.is_document)
+}
+
 /// A carrier states the level of the command in it, except for those of release 0.4.0.
 fn of_carrier(carrier: &v1::ChangeSites) -> u32 {
     match carrier.expected_version {
@@ -141,6 +148,8 @@ const fn of_removed_entry(value: &Value) -> u32 {
 fn of_stored_entry(value: &Value) -> u32 {
     match value {
         Value::Inheritance(_) => RELEASE_2_0,
+        Value::Purge(purge) if purge.is_erasure => RELEASE_2_0,
+        Value::Site(site) if !site.former_staff.is_empty() => RELEASE_2_0,
         _ if is_of_release_0_3(value) => RELEASE_0_3,
         _ if is_of_release_0_2(value) => RELEASE_0_2,
         _ => PREVIEW_2,

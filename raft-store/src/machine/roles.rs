@@ -1,6 +1,11 @@
 //! Who a session is to a site.
 
-use loop_proto::{bots, ids::ForumKey, sites::Scope, v1};
+use loop_proto::{
+    bots,
+    ids::{ForumKey, HubTime},
+    sites::Scope,
+    v1,
+};
 
 use super::{
     accounts::Accounts,
@@ -9,7 +14,23 @@ use super::{
     state::HubState,
 };
 
+/// A site remembers so many people whose role has ended.
+const FORMER_STAFF_MAX: usize = 200;
+
 impl HubState {
+    /// Takes a moderator out of a site's record, or notes that its owner leaves. What they have written keeps their name.
+    pub fn dismiss(&self, site: &mut v1::SiteRecord, user_id: u32, now: HubTime) {
+        site.moderators.retain(|other| *other != user_id);
+        if self.level < level::RELEASE_2_0 {
+            return;
+        }
+        site.former_staff.retain(|other| other.user_id != user_id);
+        site.former_staff.push(v1::FormerStaff { user_id, left_at_s: now.seconds() });
+        if site.former_staff.len() > FORMER_STAFF_MAX {
+            site.former_staff.remove(0);
+        }
+    }
+
     /// Returns whether a session is still stored, although a new password or the deletion of its account has ended it.
     pub fn is_session_revoked(&self, session_id: &str) -> bool {
         let key = loop_proto::session::SessionKey::parse(session_id);

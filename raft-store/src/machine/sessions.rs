@@ -63,13 +63,16 @@ pub struct Visitor {
     pub is_confirmed: bool,
     /// The guests whose messages in that forum are theirs.
     pub guests: Guests,
+    /// Whether they read the notes in that forum.
+    pub reads_notes: bool,
 }
 
 impl Visitor {
     /// Their session, as requests are answered for it.
     pub fn told(&self) -> loop_atomjump::Session<'_> {
         let session = loop_atomjump::Session::of(self.session.as_deref());
-        session.as_role(self.role).as_confirmed(self.is_confirmed).as_heir_of(&self.guests)
+        let session = session.as_role(self.role).as_confirmed(self.is_confirmed);
+        session.as_heir_of(&self.guests).reading_notes(self.reads_notes)
     }
 }
 

@@ -3,7 +3,7 @@
 //! A message's tombstone names its forum. So a peer that lies about a deletion harms no other forum, and the tombstone outlasts the
 //! forum's id.
 
-use loop_proto::{breakage::Bug, ids::ForumKey, v1};
+use loop_proto::{breakage::Bug, ids::ForumKey, sites::Scope, v1};
 
 use super::packed::PackedMap;
 
@@ -77,7 +77,20 @@ pub fn of_forum(key: ForumKey) -> u64 {
     (u128::from_be_bytes(key.0) as u64).max(USERS + 1)
 }
 
+/// Stands for a forum in the tombstone of a user whom only one site has erased.
+///
+/// That user can come back, so the tombstone has the id of the next message at that time. It applies to backups that end before this id.
+pub fn of_customer(site: Scope, user: u32) -> ForumKey {
+    ForumKey::of_name(&[&b"\0customer"[..], &site.0, &user.to_be_bytes()].concat())
+}
+
 impl Tombstones {
+    /// Returns whether a forum has the tombstone of a message with a higher id than this.
+    pub fn has_any_after(&self, forum: u64, id: u32) -> bool {
+        let mut later = self.messages.iter_from(MessageKey::new(forum, id.saturating_add(1)));
+        later.next().is_some_and(|(key, ())| key.forum() == forum)
+    }
+
     /// Their number.
     pub fn len(&self) -> usize {
         self.users.len() + self.messages.len() + self.expiries.len()

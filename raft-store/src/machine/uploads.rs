@@ -12,11 +12,11 @@ use std::{
 use imbl::{OrdMap, OrdSet};
 use loop_proto::{
     ids::{ForumId, HubTime, MessageId, PeerId},
-    uploads::{NAMED_MAX, UPLOAD_BYTES_MAX, UploadName, Variant},
+    uploads::{NAMED_MAX, UploadName, Variant, bytes_max},
     v1,
 };
 
-use super::{content::ContentFile, sessions::SessionKey};
+use super::{content::ContentFile, level, sessions::SessionKey, state::HubState};
 
 /// How long a picture stays that no message names, milliseconds: long enough to write one.
 const UNNAMED_AGE_MS: u64 = 3_600_000;
@@ -26,8 +26,8 @@ const FORUMS_MAX: usize = 8;
 pub(super) const MESSAGES_MAX: usize = 8;
 
 /// Before and after all names.
-const FIRST: UploadName = UploadName { user: 0, number: 0 };
-const LAST: UploadName = UploadName { user: u32::MAX, number: u64::MAX };
+const FIRST: UploadName = UploadName::picture(0, 0);
+const LAST: UploadName = UploadName { user: u32::MAX, number: u64::MAX, is_document: true };
 
 /// The limit that refuses a new picture.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -76,6 +76,8 @@ pub struct StoreUpload {
     pub session: SessionKey,
     /// What its name is made of, beside its user.
     pub number: u64,
+    /// Its files are the halves of a document.
+    pub is_document: bool,
     /// What is shown in messages.
     pub small: ContentFile,
     /// The same picture, with more to be seen.
@@ -380,7 +382,7 @@ impl Uploads {
         if indexed != *self {
             return Err("an index of the uploaded pictures is wrong");
         }
-        let is_fine = |(_, upload): (UploadName, &Upload)| upload.stored_at <= now && upload.is_fine();
+        let is_fine = |(name, upload): (UploadName, &Upload)| upload.stored_at <= now && upload.is_fine(name);
         if !self.iter().all(is_fine) {
             return Err("an uploaded picture is too large or of the future");
         }
@@ -478,10 +480,10 @@ impl Upload {
         self.small.served_size() + self.large.served_size()
     }
 
-    pub(super) fn is_fine(&self) -> bool {
+    pub(super) fn is_fine(&self, name: UploadName) -> bool {
         self.forums.len() <= FORUMS_MAX
             && self.messages.len() <= MESSAGES_MAX
-            && fits(&self.small, &self.large)
+            && fits(&self.small, &self.large, name.is_document)
     }
 }
 
@@ -491,10 +493,20 @@ impl StoreUpload {
         let command = Self {
             session: SessionKey::parse(&wire.session_id).ok_or("session_id")?,
             number: wire.number,
+            is_document: wire.is_document,
             small: file(wire.small.as_ref())?,
             large: file(wire.large.as_ref())?,
         };
-        if fits(&command.small, &command.large) { Ok(command) } else { Err("size") }
+        if fits(&command.small, &command.large, command.is_document) { Ok(command) } else { Err("size") }
+    }
+}
+
+impl HubState {
+    /// Returns the uploads that a new text names. A hub of release 1.0.0 would take a document's name for that of a picture.
+    pub fn uploads_in(&self, text: &str) -> BTreeSet<UploadName> {
+        let mut names = UploadName::all_in(text);
+        names.retain(|name| !name.is_document || self.level >= level::RELEASE_2_0);
+        names
     }
 }
 
@@ -503,8 +515,8 @@ pub(super) fn names(wire: &[v1::UploadName]) -> Result<BTreeSet<UploadName>, &'s
     if wire.len() > NAMED_MAX { Err("uploads") } else { Ok(wire.iter().map(UploadName::of_wire).collect()) }
 }
 
-fn fits(small: &ContentFile, large: &ContentFile) -> bool {
-    small.is_fine() && large.is_fine() && small.served_size() + large.served_size() <= UPLOAD_BYTES_MAX
+fn fits(small: &ContentFile, large: &ContentFile, is_document: bool) -> bool {
+    small.is_fine() && large.is_fine() && small.served_size() + large.served_size() <= bytes_max(is_document)
 }
 
 fn file(wire: Option<&v1::UploadFile>) -> Result<ContentFile, &'static str> {

@@ -249,7 +249,7 @@ fn plain_rows_are_noticed_whenever_they_become_private_or_reachable() {
 
 #[test]
 fn an_image_in_a_locked_forum_is_not_published() {
-    let name = UploadName { user: 414, number: 1 };
+    let name = UploadName::picture(414, 1);
     for (level, password, is_restricted) in
         [(level::KNOWN, "", false), (level::KNOWN, "x", true), (level::RELEASE_0_3, "x", false)]
     {
@@ -260,8 +260,13 @@ fn an_image_in_a_locked_forum_is_not_published() {
             holders: vec![1],
             ..Default::default()
         });
-        let upload =
-            v1::StoreUpload { session_id: "abc".into(), number: 1, small: file.clone(), large: file };
+        let upload = v1::StoreUpload {
+            session_id: "abc".into(),
+            number: 1,
+            is_document: false,
+            small: file.clone(),
+            large: file,
+        };
         run(&mut story, Body::StoreUpload(upload));
         set_password(&mut story, password);
 

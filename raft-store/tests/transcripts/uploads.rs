@@ -20,7 +20,13 @@ fn picture(number: u64) -> v1::StoreUpload {
         holders: vec![1, 3],
         ..Default::default()
     };
-    v1::StoreUpload { session_id: "abc".into(), number, small: Some(file(1)), large: Some(file(2)) }
+    v1::StoreUpload {
+        session_id: "abc".into(),
+        number,
+        is_document: false,
+        small: Some(file(1)),
+        large: Some(file(2)),
+    }
 }
 
 fn upload(story: &mut Story, number: u64) -> Kind {
@@ -31,13 +37,16 @@ fn upload(story: &mut Story, number: u64) -> Kind {
 /// A message in this forum names these pictures of the first user.
 fn name(story: &mut Story, forum: u32, numbers: &[u64]) -> Kind {
     let title = format!("name {numbers:?} in f{forum}");
-    let uploads = numbers.iter().map(|number| v1::UploadName { user_id: 414, number: *number }).collect();
+    let uploads = numbers
+        .iter()
+        .map(|number| v1::UploadName { user_id: 414, number: *number, is_document: false })
+        .collect();
     let body = Body::KeepUpload(v1::KeepUpload { forum_id: forum, uploads });
     story.command(&title, request_id(&title), body)
 }
 
 fn is_there(story: &Story, number: u64) -> bool {
-    story.state.uploads().get(UploadName { user: 414, number }, Variant::Small).is_some()
+    story.state.uploads().get(UploadName::picture(414, number), Variant::Small).is_some()
 }
 
 fn refused(kind: &Kind) -> Option<RejectionCode> {
@@ -108,7 +117,10 @@ fn say(story: &mut Story, params: &str, pictures: &[u64]) -> u32 {
 
 /// The same with a message that is there already; 0: a new one.
 fn go_on(story: &mut Story, message: u32, params: &str, pictures: &[u64]) -> Option<u32> {
-    let uploads = pictures.iter().map(|number| v1::UploadName { user_id: 414, number: *number }).collect();
+    let uploads = pictures
+        .iter()
+        .map(|number| v1::UploadName { user_id: 414, number: *number, is_document: false })
+        .collect();
     let append = v1::AppendTask {
         forum_id: 178,
         request: executor::request(Endpoint::Shout, params, "abc"),
@@ -188,7 +200,7 @@ fn whoever_shares_more_than_their_part_loses_their_own_oldest_pictures_and_nobod
     }
     assert_eq!((share("abc", 9), share("abc", 10)), (9, 9), "eight of two MiB, and another's");
     assert!(!is_there(&story, 1) && !is_there(&story, 2) && is_there(&story, 3));
-    let others = UploadName { user: 415, number: 1 };
+    let others = UploadName::picture(415, 1);
     assert!(story.state.uploads().get(others, Variant::Small).is_some());
 }
 
@@ -197,7 +209,7 @@ fn another_peer_is_counted_on_for_a_picture_that_too_few_have() {
     let mut story = Story::with_a_forum(Bounds::STANDARD).at_level(level::RELEASE_0_3);
     upload(&mut story, 1);
     let mut hold = |hash: u8, peer_id, instead_of| {
-        let path = UploadName { user: 414, number: 1 }.path(Variant::Small);
+        let path = UploadName::picture(414, 1).path(Variant::Small);
         let command =
             v1::HoldContent { path, sha256: vec![hash; 32].into(), peer_id, instead_of, encrypted: None };
         let told = story.command("hold", request_id("hold"), Body::HoldContent(command));
@@ -215,7 +227,7 @@ fn another_peer_is_counted_on_for_a_picture_that_too_few_have() {
 
 #[test]
 fn only_its_own_ciphertext_replaces_the_file_of_a_picture() {
-    let name = UploadName { user: 414, number: 1 };
+    let name = UploadName::picture(414, 1);
     for (level, plain_hash, is_replaced) in
         [(level::RELEASE_2_0, 1, true), (level::RELEASE_2_0, 2, false), (level::RELEASE_1_0, 1, false)]
     {
@@ -249,7 +261,7 @@ fn a_peer_that_has_lost_a_picture_leaves_its_holders_unless_it_is_the_last() {
     let mut story = Story::with_a_forum(Bounds::STANDARD).at_newest_level();
     upload(&mut story, 1);
     for peer_id in [1, 1, 2, 3] {
-        let path = UploadName { user: 414, number: 1 }.path(Variant::Small);
+        let path = UploadName::picture(414, 1).path(Variant::Small);
         let command = v1::HoldContent {
             path,
             sha256: vec![1; 32].into(),
@@ -335,7 +347,7 @@ fn restored_image_goes_with_its_message() {
     let message_id = say(&mut story, "message=look", &[]);
     let restore = |story: &mut Story, forum_id| {
         let v1::StoreUpload { small, large, .. } = picture(1);
-        let name = Some(v1::UploadName { user_id: 414, number: 1 });
+        let name = Some(v1::UploadName { user_id: 414, number: 1, is_document: false });
         let messages = vec![v1::NamingMessage { message_id, forum_id }];
         let uploads = vec![v1::Upload { name, small, large, messages, ..Default::default() }];
         refused(&story.propose("restore", Body::RestoreUploads(v1::RestoreUploads { uploads })))
@@ -353,7 +365,7 @@ fn an_image_that_is_restored_before_its_messages_is_not_taken_for_an_orphan() {
     for is_abandoned in [false, true] {
         let mut story = Story::with_a_forum(Bounds::STANDARD).at_newest_level();
         let v1::StoreUpload { small, large, .. } = picture(1);
-        let name = Some(v1::UploadName { user_id: 414, number: 1 });
+        let name = Some(v1::UploadName { user_id: 414, number: 1, is_document: false });
         let uploads = vec![v1::Upload { name, small, large, forums: vec![178], ..Default::default() }];
         story.propose("restore", Body::RestoreUploads(v1::RestoreUploads { uploads }));
         let images = vec![v1::ImageCount { name, messages: Vec::new() }];

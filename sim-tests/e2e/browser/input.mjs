@@ -66,7 +66,7 @@ async function files(ann, ben) {
   const release = await ann.holdsBack('**/api/v1/images');
   await choose('logo.svg', 'image/svg+xml', Buffer.from(SVG));
   await ann.say('a drawing');
-  await isTold('as soon as the picture has arrived');
+  await isTold('as soon as the file has arrived');
   release();
   assert.deepEqual((await opened(ben, 'a drawing')).size, [80, 40]);
   await ann.page.unrouteAll();

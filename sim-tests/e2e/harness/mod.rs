@@ -8,6 +8,7 @@ pub mod conversation;
 pub mod copies;
 pub mod damage;
 pub mod described;
+pub mod documents;
 pub mod drill;
 pub mod guest;
 pub mod history;

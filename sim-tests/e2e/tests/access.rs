@@ -100,9 +100,8 @@ async fn a_site_that_is_missing_or_mistyped_is_closed() -> Result<()> {
 
     let kept = format!("{club}/chat");
     owner.write(&kept, "minutes").await?;
-    for site in [&desk, &club] {
-        owner.act(site, "", json!({"remove_site": {}})).await?;
-    }
+    owner.act(&desk, "", json!({"remove_desk": {"keep_conversations": true}})).await?;
+    owner.act(&club, "", json!({"remove_site": {}})).await?;
     hub.kill().await?;
     ensure!(hub.starts().await?);
     for forum in [format!("{desk}/chat"), format!("{club}/new")] {

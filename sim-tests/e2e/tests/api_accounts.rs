@@ -154,7 +154,7 @@ async fn a_post_that_nobody_would_read_is_refused() -> Result<()> {
         (&bot, json!({"forum": chat}),                      "409 NO_VISITOR"),
         (&bot, json!({"forum": chat, "to": to_ben}),        "409 NO_VISITOR"),
         (&bot, json!({"forum": anns, "to": to_ben}),        "409 NO_VISITOR"),
-        (&bot, json!({"forum": anns, "to_staff": true}),    "409 VISITOR_READS"),
+        (&bot, json!({"forum": anns, "to_staff": true}),    "201 "),
         (&bot, json!({"forum": chat, "to": to_ann}),        "201 "),
         (&bot, json!({"forum": chat, "to": to_olga}),       "201 "),
         (&bot, json!({"forum": anns}),                      "201 "),

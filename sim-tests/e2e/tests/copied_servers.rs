@@ -7,6 +7,7 @@ use std::fs;
 use anyhow::{Context, Result, ensure};
 use loop_sim_tests::{
     damage::copy_folder,
+    documents::{self, pdf},
     expect::eventually,
     images::{fetch, noise, upload},
     installation::{Installation, PATIENCE},
@@ -41,6 +42,8 @@ struct Story {
     webhook: Value,
     phone: Device,
     image: (String, Vec<u8>),
+    /// This is the path of the PDF file that Gwen has sent to the desk.
+    document: String,
 }
 
 /// Uploads an image and shows it. Returns its path and its bytes.
@@ -101,7 +104,14 @@ impl Story {
         sign_on(&hub.url, &club, "Mia").await?.write(&format!("{}/minutes", club.0), "for members").await?;
 
         let desk = create_desk(&olga).await?;
-        gwen.write(&format!("{desk}/chat"), "where is my parcel?").await?;
+        let document =
+            documents::upload(&gwen, &format!("{desk}/chat"), "order.pdf", &pdf("order", 3 << 20)).await?;
+        gwen.write(&format!("{desk}/chat"), &format!("where is my parcel? {}{document}", hub.url)).await?;
+        let own = conversations(&olga, &desk).await?[0]["forum"].take();
+        olga.call("POST messages", json!({"forum": own, "text": "ask the courier", "to_staff": true}))
+            .await?;
+        let closed = json!({"time_zone": "UTC", "closed_dates": {"values": ["2000-01-01..2999-01-01 Away"]}});
+        olga.call("PATCH settings", json!({"site": desk, "settings": closed})).await?;
         olga.act(&desk, "", json!({"set_support": {"mail": true, "mail_delay_s": 1}})).await?;
         let create = json!({"create_webhook": {"url": format!("{}/hook/json", sink.url)}});
         let webhook = olga.act(&desk, "", create).await?["sites"][0]["webhooks"][0].take();
@@ -110,7 +120,7 @@ impl Story {
         for order in ["forum replicas f178 1", "bounds set user-images=7", "plugin-texts on"] {
             hub.done(order).await?;
         }
-        Ok(Self { olga, sam, gwen, banned, bot, blog, desk, club, webhook, phone, image })
+        Ok(Self { olga, sam, gwen, banned, bot, blog, desk, club, webhook, phone, image, document })
     }
 
     /// Returns what people find when they log in, read, search and post.
@@ -127,7 +137,12 @@ impl Story {
             anyhow::Ok(person.get("session", &[("passcode", forum)]).await?.json())
         };
 
+        let asked = conversations(&olga, &self.desk).await?;
+        let own = asked[0]["forum"].as_str().context("no conversation")?;
         let mut found = json!({
+            "desk for the team": olga.call(&format!("GET messages?forum={own}"), "").await?["messages"],
+            "document": documents::fetch(&hub.url, &self.document).await? == Some(pdf("order", 3 << 20)),
+            "closed dates": gwen.call(&format!("GET appearance?site={}", self.desk), "").await?["closed_notice"],
             "garden for Gwen": gwen.call("GET messages?forum=garden", "").await?["messages"],
             "garden for strangers": texts(&stranger, "garden").await?,
             "search": stranger.call("GET search?forum=garden&q=roses", "").await?["messages"],
@@ -139,7 +154,7 @@ impl Story {
             "club for strangers": texts(&stranger, &minutes).await?,
             "club for members": texts(&sign_on(&hub.url, &self.club, "Mia").await?, &minutes).await?,
             "desk for Gwen": texts(&gwen, &format!("{}/chat", self.desk)).await?,
-            "conversations": conversations(&olga, &self.desk).await?.as_array().map(Vec::len),
+            "conversations": asked.as_array().map(Vec::len),
             "post when read-only": post(&stranger, "news", "hello").await?,
             "post when banned": post(&banned, &page, "again").await?,
             "post with a held word": post(&stranger, &page, "casino").await?,
@@ -214,11 +229,16 @@ async fn people_find_the_same_on_the_original_a_restore_and_a_recovery() -> Resu
     copy_folder(&peer.data_dir(), &archive)?;
 
     let original = story.use_all(&hub, &sink, "on the original").await?;
-    let features = ["sharing", "plugin texts", "image", "Olga owns what she has claimed"];
+    let features = ["sharing", "plugin texts", "image", "document", "Olga owns what she has claimed"];
     assert!(
         features.iter().all(|what| original[what] == true) && original["copies wanted"] == 1,
         "{original:#}"
     );
+    assert_eq!(
+        [&original["desk for the team"][0]["note"], &original["closed dates"]],
+        [&json!(true), &json!("Away")]
+    );
+    assert_eq!(original["desk for Gwen"].as_array().map(Vec::len), Some(1));
     let posts = ["post when read-only", "post when banned", "post with a held word", "post of a bot"];
     assert_eq!(posts.map(|what| &original[what]), [403, 403, 202, 201]);
 

@@ -18,16 +18,16 @@ use crate::{
     sites::token,
 };
 
-struct Shop {
-    sink: Sink,
-    hub: Installation,
-    owner: Person,
-    site: String,
-    forum: String,
+pub struct Shop {
+    pub sink: Sink,
+    pub hub: Installation,
+    pub owner: Person,
+    pub site: String,
+    pub forum: String,
 }
 
 impl Shop {
-    async fn open() -> Result<Self> {
+    pub async fn open() -> Result<Self> {
         let sink = Sink::start().await?;
         let hub = sink.hub().await?;
         let owner = Person::with_account(&hub.url, "Olga", 1).await?;
@@ -36,12 +36,12 @@ impl Shop {
         Ok(Self { sink, hub, owner, forum: format!("{site}/chat"), site })
     }
 
-    fn guest(&self, name: &str, address: u16) -> Result<Person> {
+    pub fn guest(&self, name: &str, address: u16) -> Result<Person> {
         Person::new(&self.hub.url, name, address)
     }
 
     /// That browser after it has shown a token with these claims.
-    async fn sign_on(&self, browser: &Person, claims: Value) -> Result<Person> {
+    pub async fn sign_on(&self, browser: &Person, claims: Value) -> Result<Person> {
         let request = token(&key_of(&self.owner, &self.site).await?, claims, 600)?;
         let reply = browser.act(&self.site, "", request).await?;
         let mut signed_on = browser.clone();
@@ -50,7 +50,7 @@ impl Shop {
     }
 
     /// Returns the conversation as the team then sees it.
-    async fn ask(&self, visitor: &Person, text: &str) -> Result<Value> {
+    pub async fn ask(&self, visitor: &Person, text: &str) -> Result<Value> {
         let page = "https://shop.example/product.php?id=42#canonical";
         let message = json!({"forum": self.forum, "text": text, "name": visitor.name, "page_url": page});
         visitor.call("POST messages", message).await?;
@@ -61,12 +61,18 @@ impl Shop {
         Ok(conversations(&self.owner, &self.site).await?[0].take())
     }
 
-    async fn answer(&self, conversation: &Value, text: &str) -> Result<()> {
+    pub async fn answer(&self, conversation: &Value, text: &str) -> Result<()> {
         let message = json!({"forum": conversation["forum"], "to": conversation["user_id"], "text": text});
         self.owner.call("POST messages", message).await.map(drop)
     }
 
-    async fn leave_address(&self, guest: &Person, request: Value) -> Result<()> {
+    /// Writes a note as the owner, and returns its id.
+    pub async fn note(&self, conversation: &Value, text: &str) -> Result<Value> {
+        let message = json!({"forum": conversation["forum"], "to_staff": true, "text": text});
+        Ok(self.owner.call("POST messages", message).await?["id"].take())
+    }
+
+    pub async fn leave_address(&self, guest: &Person, request: Value) -> Result<()> {
         guest.act("", &self.forum, json!({"leave_address": request})).await?;
         self.sink.follow(request["email"].as_str().context("no address")?, "link.php").await
     }

@@ -28,7 +28,7 @@ pub async fn conversations(staff: &Person, site: &str) -> Result<Value> {
 }
 
 /// All that somebody is told of a forum and of a message in it, by every way of reading.
-async fn all_told(person: &Person, forum: &str, id: u64) -> Result<String> {
+pub async fn all_told(person: &Person, forum: &str, id: u64) -> Result<String> {
     let mut told = String::new();
     let routes =
         ["messages?", "messages?after=0&", "search?q=Lane&", "counts?", "events/poll?"].map(str::to_owned);
@@ -78,7 +78,7 @@ async fn each_visitor_has_only_their_own_conversation() -> Result<()> {
     .await?;
     assert_eq!(anns.next(&["added"]).await?["message"]["text"], "sent on Monday");
     owner
-        .call("POST messages", json!({"forum": forum, "text": "a note of the team", "to_staff": true}))
+        .call("POST messages", json!({"forum": forum, "text": "among colleagues", "to_staff": true}))
         .await?;
     assert!(all_told(&ann, &format!("{site}/other"), id).await?.contains(STREET));
     assert!(all_told(&owner, own, id).await?.contains("sent on Monday"));
@@ -107,7 +107,7 @@ async fn each_visitor_has_only_their_own_conversation() -> Result<()> {
         for person in [ben.at(&hub.url), robot.at(&hub.url), Person::new(&hub.url, "Cleo", 4)?] {
             for name in names {
                 let told = all_told(&person, name, id).await?;
-                assert!(!["Mill", "Monday", "a note"].iter().any(|secret| told.contains(secret)), "{told}");
+                assert!(!["Mill", "Monday", "among colleagues"].iter().any(|secret| told.contains(secret)), "{told}");
             }
         }
         anyhow::Ok(())
@@ -144,7 +144,7 @@ async fn each_visitor_has_only_their_own_conversation() -> Result<()> {
         ["sent on Monday", "moderator", STREET]
     );
 
-    owner.act(&site, "", json!({"remove_site": {}})).await?;
+    owner.act(&site, "", json!({"remove_desk": {"keep_conversations": true}})).await?;
     assert_apart(&new, &[&forum, own]).await?;
     assert!(all_told(&owner, own, id).await?.contains(STREET));
     Ok(())

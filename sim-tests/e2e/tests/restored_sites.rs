@@ -58,9 +58,8 @@ async fn removed_sites_come_back_with_what_was_written_since_the_backup() -> Res
     let asker = conversations(&owner, &club).await?[0]["user_id"].take();
     owner.call("POST messages", json!({"forum": page, "text": "noted", "to": asker})).await?;
     let bens = conversations(&owner, &desk).await?[0]["forum"].as_str().context("no forum")?.to_owned();
-    for site in [&desk, &club] {
-        owner.act(site, "", json!({"remove_site": {}})).await?;
-    }
+    owner.act(&desk, "", json!({"remove_desk": {"keep_conversations": true}})).await?;
+    owner.act(&club, "", json!({"remove_site": {}})).await?;
     let after = back_up(&hub, folder.path(), "after").await?;
     let new = Installation::standalone().await?;
     // All ids are others there.

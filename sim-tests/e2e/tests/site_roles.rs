@@ -96,6 +96,9 @@ async fn each_action_takes_its_role_in_this_very_site() -> Result<()> {
                 "search_conversations",
                 "show_conversation",
                 "resolve_conversation",
+                "download_conversation",
+                "export_customer",
+                "erase_customer",
                 "set_topics",
                 "show_push",
                 "subscribe_push",
@@ -108,6 +111,7 @@ async fn each_action_takes_its_role_in_this_very_site() -> Result<()> {
         (
             Role::Owner,
             [
+                "remove_desk",
                 "add_moderator",
                 "remove_moderator",
                 "add_forum",

@@ -76,7 +76,7 @@ const METHODS: &[(&str, Encode, &str, Effect)] = &[
 ];
 
 /// For everybody: these have no message of a forum. `site_roles.rs` has the table of the sites' actions.
-const PUBLIC: &str = "POST /sessions, POST /login, POST /images, POST /site, ForumService/OpenSession, ForumService/LogIn, SiteService/Call, \
+const PUBLIC: &str = "POST /sessions, POST /login, POST /images, POST /documents, POST /site, ForumService/OpenSession, ForumService/LogIn, SiteService/Call, \
     GET /settings, PATCH /settings, GET /appearance, SiteService/GetSettings, SiteService/UpdateSettings, SiteService/GetAppearance, \
     POST /logout, GET /me, POST /password-reset, ForumService/LogOut, ForumService/WhoAmI, ForumService/RequestPasswordReset, \
     /, /embed, /hubs.json, /healthz, /readyz, /site, /sites, /chat-privacy, /session, /realtime.html, /multi.html, /assist, /assist/names, \

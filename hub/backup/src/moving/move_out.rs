@@ -20,6 +20,7 @@ use loop_peer_store::{
     zone::Zone,
 };
 use loop_proto::{
+    documents,
     uploads::UploadName,
     v1::{self, fact::Kind as Row},
 };
@@ -27,7 +28,10 @@ use serde::Serialize;
 
 use super::rows_out::{self, ForumFilter, NO_PASSWORD};
 use crate::{
-    folder::{Kept, index::read_index},
+    folder::{
+        Kept,
+        index::{Blob, Entry, read_index},
+    },
     make::{NewBackup, make_folder, report::BackupReport, unwritable},
     progress::Progress,
 };
@@ -172,6 +176,20 @@ fn images_in(backup: &Path) -> Result<Vec<UploadName>, AdminError> {
     Ok(names)
 }
 
+/// Reads the files that a web server needs for an upload, each with its path. A picture has two, and a document has one.
+fn served_files(backup: &Path, entry: &Entry) -> Vec<(String, io::Result<Vec<u8>>)> {
+    let read = |blob: &Blob| fs::read(backup.join(blob.name()));
+    let is_document = UploadName::of_path(&entry.path).is_some_and(|(name, _)| name.is_document);
+    match entry.image.as_ref().filter(|_| is_document) {
+        Some(second) => {
+            let joined =
+                read(&entry.file).and_then(|first| Ok(documents::join([&first, &read(&second.large)?])));
+            vec![(entry.path.clone(), joined)]
+        }
+        None => entry.blobs().map(|(path, blob)| (path, read(blob))).collect(),
+    }
+}
+
 impl Writer<'_> {
     fn write_sql(&mut self, backup: &BackupReport, accounts: &[v1::AccountInfo]) -> io::Result<()> {
         let dir = self.job.dir.join(SQL);
@@ -253,11 +271,12 @@ impl Writer<'_> {
             UploadName::of_path(&entry.path).is_some_and(|(name, _)| self.images.contains(&name))
         });
 
-        for (path, blob) in entries.iter().flat_map(|entry| entry.blobs()) {
+        for (path, bytes) in entries.iter().flat_map(|entry| served_files(&backup, entry)) {
             let file = dir.join(Path::new(&path).file_name().unwrap_or_default());
             // A web server must be able to read the operator's copy. Until then, the folder keeps others out.
-            let copied = fs::copy(backup.join(blob.name()), &file)
-                .and_then(|_| fs::set_permissions(&file, Permissions::from_mode(0o644)));
+            let copied = bytes
+                .and_then(|bytes| fs::write(&file, bytes))
+                .and_then(|()| fs::set_permissions(&file, Permissions::from_mode(0o644)));
             copied.map_err(|error| unwritable(&file, &error))?;
         }
         self.report.images = entries.len() as u64;

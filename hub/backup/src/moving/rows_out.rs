@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use loop_atomjump::{import::is_shown, unreadable::is_ciphertext};
+use loop_atomjump::{import::is_shown, post::is_note, unreadable::is_ciphertext};
 use loop_peer_store::zone::Zone;
 use loop_proto::{
     uploads::{UploadName, Variant, without_mount},
@@ -67,7 +67,9 @@ impl ForumFilter<'_> {
             }
             Row::MessageStored(message) if is_shown(&message) => {
                 let is_private = !message.whisper_to_address.is_empty();
-                if is_withheld || is_private && !self.with_private || is_ciphertext(&message) {
+                // AtomJump knows no team, so it could not keep a note from the forum's visitor.
+                let is_unfit = is_note(&message) || is_ciphertext(&message);
+                if is_withheld || is_private && !self.with_private || is_unfit {
                     self.left_out += 1;
                     return None;
                 }
@@ -127,7 +129,7 @@ fn with_relative_images(markup: &str, stored_images: &[UploadName]) -> String {
         let before = out.strip_suffix(QUOTES).unwrap_or_default();
         let path = match stored_image(value, stored_images) {
             Some((name, size)) if before.ends_with(" src=") => name.path(size),
-            Some((name, _)) if before.ends_with(" href=") => name.path(Variant::Large),
+            Some((name, _)) if before.ends_with(" href=") => name.best_path(),
             _ => {
                 out.push_str(piece);
                 continue;
@@ -187,6 +189,7 @@ mod tests {
             (true,  "",          false, false),
             (false, "192.1.2.3", true,  true),
             (true,  "",          true,  true),
+            (true,  "0.0.0.2",   true,  false),
         ] {
             let mut filter = ForumFilter { with_private, password_hash: is_closed.then(|| "hash".into()), ..Default::default() };
             let message = v1::MessageStored {
@@ -206,7 +209,7 @@ mod tests {
         }
     }
 
-    const STORED: [UploadName; 2] = [UploadName { user: 0, number: 5 }, UploadName { user: 7, number: 1 }];
+    const STORED: [UploadName; 2] = [UploadName::picture(0, 5), UploadName::picture(7, 1)];
 
     #[test]
     #[rustfmt::skip]

@@ -25,6 +25,7 @@ impl Grant {
         let Some(forum) = forum.and_then(|id| state.forum(id)) else { return (visitor, None) };
         if let Some(session) = &visitor.session {
             visitor.guests = state.guests_in(Some(forum.key), session.user_id);
+            visitor.reads_notes = state.reads_notes(session_id, forum.key);
         }
         let access =
             state.access(Principal::Session(visitor.session.as_ref().map(Arc::as_ref)), forum.key, None, now);

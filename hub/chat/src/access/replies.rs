@@ -1,6 +1,9 @@
 //! Keeps a reply as private as the message that it answers.
 
-use loop_atomjump::{Audience, Message, post::Recipient};
+use loop_atomjump::{
+    Audience, Message,
+    post::{Recipient, is_note},
+};
 use loop_hub_gateway::{AccessRefusal, CallError};
 use loop_proto::{ids::ForumKey, v1};
 use loop_raft_store::machine::{HubState, sites::SiteRole};
@@ -68,7 +71,7 @@ pub(crate) fn recipient_of_reply(
     let is_in_own_conversation = selves.any(is_in_conversation_of);
     let recipient = match audience {
         Audience::Everybody => Some(Recipient::Everybody),
-        _ if is_in_own_conversation => Some(Recipient::Staff),
+        _ if is_in_own_conversation || is_note(row) => Some(Recipient::Staff),
         // Whoever quotes a colleague's answer writes to the same visitor.
         Audience::User(visitor) if !is_own && is_in_conversation_of(visitor) => {
             Some(Recipient::User(visitor))

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use loop_atomjump::post::Recipient;
+use loop_atomjump::post::{Post, Recipient};
 use loop_hub_gateway::{AccessRefusal, write::Write};
 use loop_proto::{
     ids::{ForumKey, HubTime},
@@ -82,4 +82,12 @@ pub(crate) fn forum_of_recipient(state: &HubState, write: &Write) -> Option<Stri
     let user = named.map_or_else(|| sites.successor(site, user), |named| sites.holder(site, named));
     let forum = state.forum_of_visitor(site, user, Some(write.forum.key));
     forum.filter(|_| SiteRole::of(desk, user) == SiteRole::Visitor).map(str::to_owned)
+}
+
+/// Returns whether a post is a note: a desk's team has addressed it to the staff, in a visitor's forum.
+pub(crate) fn is_note(state: &HubState, write: &Write, post: &Post) -> bool {
+    let is_by_team = |desk| state.is_of_team(desk, &write.client.session_id);
+    post.recipient == Recipient::Staff
+        && state.desk_conversation(write.forum.key).is_some()
+        && state.sites().of_forum(write.forum.key).is_some_and(is_by_team)
 }

@@ -3,11 +3,14 @@
 use loop_atomjump::post::{Addressing, Post, Recipient, user_in};
 use loop_hub_gateway::{AccessRefusal, CallError, write::Write};
 use loop_proto::{ids::ForumKey, sites::Scope};
-use loop_raft_store::machine::{HubState, sites::SiteRole};
+use loop_raft_store::machine::{HubState, level, sites::SiteRole};
 use tokio::time::Instant;
 
 use super::parts::Calls;
-use crate::{access::logouts, screening::scope_of};
+use crate::{
+    access::{is_note, logouts},
+    screening::scope_of,
+};
 
 impl Calls {
     /// Refuses a write of the API whose session has ended. The log would begin the session anew, as that of an unknown guest.
@@ -67,6 +70,9 @@ impl Calls {
             return Ok(());
         }
         check()?;
+        if self.log.read(|state| state.level() < level::RELEASE_2_0 && is_note(state, write, post)) {
+            return Err(CallError::Upgrading);
+        }
         if post.recipient == Recipient::Staff
             && !self.log.read(|state| names_owner(state, write, post))
             && !Box::pin(self.has_staff(write, deadline)).await?
@@ -100,7 +106,7 @@ fn check_readers(state: &HubState, write: &Write, post: &Post) -> Result<(), Acc
     }
 }
 
-/// A desk's team reaches a visitor only in that visitor's conversation, and reaches a colleague anywhere.
+/// A desk's team reaches a visitor only in that visitor's conversation, and reaches its colleagues anywhere.
 fn check_post_of_team(
     state: &HubState,
     desk: Scope,
@@ -110,8 +116,7 @@ fn check_post_of_team(
     let conversation = state.sites().forum(desk, key).filter(|forum| forum.visitor != 0);
     match (recipient, conversation) {
         (Recipient::Address, _) => Err(AccessRefusal::AddressOnly),
-        (Recipient::Staff, Some(_)) => Err(AccessRefusal::VisitorReads),
-        (Recipient::Staff, None) | (Recipient::Everybody, Some(_)) => Ok(()),
+        (Recipient::Staff, _) | (Recipient::Everybody, Some(_)) => Ok(()),
         (Recipient::User(user), _) if is_of_team(state, desk, user) => Ok(()),
         (Recipient::User(user), Some(forum)) if [forum.visitor, forum.holder()].contains(&user) => Ok(()),
         _ => Err(AccessRefusal::NoVisitor),

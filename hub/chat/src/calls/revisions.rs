@@ -6,7 +6,6 @@ use loop_hub_gateway::{CallError, ForumError, MessageError, write::Write};
 use loop_proto::{
     ids::MessageId,
     php_params::Params,
-    uploads::UploadName,
     v1::{self, RejectionCode, command::Body},
 };
 use loop_raft_store::machine::sites::{Entry, SiteRole, Value};
@@ -96,7 +95,9 @@ impl Calls {
         deadline: Instant,
     ) -> Result<(), MessageError> {
         let uploads: Vec<_> = match revision {
-            Revision::Edit(text) => UploadName::all_in(text).iter().map(|name| name.to_wire()).collect(),
+            Revision::Edit(text) => {
+                self.log.read(|state| state.uploads_in(text)).iter().map(|name| name.to_wire()).collect()
+            }
             Revision::React { .. } => Vec::new(),
         };
         let is_edit = matches!(revision, Revision::Edit(_));

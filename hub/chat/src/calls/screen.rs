@@ -75,7 +75,8 @@ impl Calls {
         deadline: Instant,
     ) {
         let Some(post) = write.post() else { return };
-        if !self.sends_mail() || site.is_none() || sender.to_staff || sender.recipient != 0 {
+        if !self.sends_mail() || site.is_none() || sender.to_staff || sender.is_note || sender.recipient != 0
+        {
             return;
         }
         if let Original::Visible(row) = original {

@@ -123,7 +123,8 @@ impl Calls {
             notice.text = ".".to_owned();
         }
 
-        let pictures = &write.post().map(|post| UploadName::all_in(&post.text)).unwrap_or_default();
+        let text = write.post().map_or("", |post| &post.text);
+        let pictures = &self.log.read(|state| state.uploads_in(text));
         let mut place = self.waiters.register(write.request_id);
         let (forum, appended) =
             match self.screen_and_append(write, original, approved, pictures, deadline).await? {

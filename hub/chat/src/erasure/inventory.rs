@@ -22,6 +22,8 @@ const REMOVED_ACCOUNT: &str = "(removed account)";
 pub(crate) enum Removal<'a> {
     /// A person, who may leave their messages.
     User { user: u32, keeps_messages: bool },
+    /// All that one site has of a person.
+    Customer { user: u32, site: Scope },
     /// Only their account.
     Account { user: u32 },
     /// The address that an account has had.
@@ -49,6 +51,7 @@ impl Removal<'_> {
                 Key::new(Scope::GROUP, Kind::Site, 0),
                 Key::new(Scope([u8::MAX; 16]), Kind::Budget, u128::MAX),
             ),
+            Self::Customer { site, .. } => between(site, Kind::Forum, Kind::Budget),
             Self::Role { site, .. } => between(site, Kind::Held, Kind::Invitation),
             Self::Messages { scope, .. }
             | Self::Message { scope, .. }
@@ -85,6 +88,7 @@ impl Removal<'_> {
             Self::Expired { before_s, .. } => forum.is_some_and(|forum| at_s < before_s(state, forum)),
             Self::Account { .. }
             | Self::Address { .. }
+            | Self::Customer { .. }
             | Self::Role { .. }
             | Self::Message { .. }
             | Self::Quotes(_)
@@ -109,6 +113,12 @@ impl Fate {
 
 /// What a removal leaves of an entry among its [keys](Removal::keys). An erasure also covers the guests that its user was in that site.
 pub(crate) fn fate(state: &HubState, entry: &Entry, removal: Removal<'_>) -> Fate {
+    let removal = match removal {
+        // Their sessions would be valid outside the site without it. The erasure of their user ends these first.
+        Removal::Customer { .. } if entry.key.kind == Kind::Identity => return Fate::Keep,
+        Removal::Customer { user, .. } => Removal::User { user, keeps_messages: false },
+        other => other,
+    };
     let own = fate_for_one(state, entry, removal);
     let Removal::User { user, keeps_messages } = removal else { return own };
     if own != Fate::Keep {
@@ -156,11 +166,12 @@ fn fate_for_one(state: &HubState, entry: &Entry, removal: Removal<'_>) -> Fate {
     match &entry.value {
         _ if matches!(removal, Removal::Site(_)) => Fate::Remove,
         Value::Site(site) => match removal.without_account().filter(|user| site.moderators.contains(user)) {
-            Some(user) => Fate::Replace(Value::Site(Box::new(v1::SiteRecord {
-                version: site.version ^ u64::from(user) << 1,
-                moderators: site.moderators.iter().copied().filter(|other| *other != user).collect(),
-                ..(**site).clone()
-            }))),
+            Some(user) => {
+                let mut left = site.clone();
+                left.version ^= u64::from(user) << 1;
+                state.dismiss(&mut left, user, state.now());
+                Fate::Replace(Value::Site(left))
+            }
             None => Fate::Keep,
         },
         Value::Member(member) => Fate::removed_if(is_erased(member.user_id) || is_ownerless()),

@@ -1,20 +1,21 @@
-//! Deletes all that some users have written in a scope, their reactions, and their names in replies.
+//! Deletes all that some users have written in a scope, their reactions, and their names in replies. At a desk, their whole
+//! conversations go, because the team could neither find nor delete the rest.
 //!
 //! The job is an entry in the replicated state, and each step can be repeated, so any hub can begin it and any leader finish it. It reads
 //! one page and proposes one small command at a time, so other forums wait for no more than that.
 
 use std::{cmp::Reverse, collections::BTreeSet};
 
-use loop_atomjump::{Message, traces};
+use loop_atomjump::{Message, post::is_to_team, traces};
 use loop_hub_consensus::log::PROPOSE_WITHIN;
 use loop_proto::{
-    ids::{ForumId, ForumKey},
+    ids::{ForumId, ForumKey, HubTime},
     sites::Scope,
     v1::{self, command::Body},
 };
 use loop_raft_store::machine::{
     HubState,
-    sites::{Entry, Kind, Value},
+    sites::{Entry, Kind, SiteRole, Value},
 };
 use tokio::task::yield_now;
 
@@ -32,6 +33,17 @@ use crate::{
 /// Forums that are looked up while the state is locked.
 pub(crate) const PORTION: usize = 1024;
 
+/// Returns the job that deletes what these users have written so far.
+pub(crate) fn of_users(state: &HubState, users: Vec<u32>, now: HubTime) -> v1::Purge {
+    v1::Purge {
+        users,
+        before_message_id: u32::try_from(state.ids().message).unwrap_or(u32::MAX),
+        through_record: state.newest(),
+        at_s: now.seconds(),
+        is_erasure: false,
+    }
+}
+
 /// Goes through the forums that are not `done`. One that fails does not keep the others waiting.
 pub(crate) async fn run(
     calls: &Calls,
@@ -44,6 +56,16 @@ pub(crate) async fn run(
         true => forums_by_activity(calls, scope).await.into_iter().map(|(_, key)| key).collect(),
         false => vec![ForumKey(scope.0)],
     };
+    if purge.is_erasure {
+        for &user in &purge.users {
+            forget_customer(calls, scope, user).await?;
+        }
+        // At a desk, a customer has written only in their own forums.
+        let is_named = |user| purge.users.contains(&user);
+        forums.retain(|key| {
+            calls.log.read(|state| !state.sites().is_desk(scope) || state.is_own_conversation(*key, is_named))
+        });
+    }
     forums.retain(|key| !done.contains(key));
     let mut result = Ok(());
     for key in forums {
@@ -56,6 +78,42 @@ pub(crate) async fn run(
     let finish =
         v1::ChangeSites { scope: scope.to_bytes(), remove: vec![entry.to_wire()], ..Default::default() };
     Ok(calls.log.propose(Body::ChangeSites(finish), PROPOSE_WITHIN).await?)
+}
+
+/// Removes what the hubs themselves store of a site's customer.
+async fn forget_customer(calls: &Calls, site: Scope, user: u32) -> Result<(), DeletionError> {
+    // A guest's sessions have the name that they have typed last. Only the site's entry says whether that was here.
+    let named_here: Vec<String> = calls.log.read(|state| {
+        let name =
+            state.sites().member(site, user).map(|member| &member.name).filter(|name| !name.is_empty());
+        let is_guest = state.accounts().of_user(user).is_none() && state.tombstones().of_user(user).is_none();
+        let sessions = state.sessions_of_user(user).filter(|session| is_guest && Some(&session.name) == name);
+        sessions.map(|session| session.id.clone()).collect()
+    });
+    for next_session_id in named_here {
+        let nameless = v1::SignInUser { user_id: user, next_session_id, ..Default::default() };
+        calls.log.propose(nameless, PROPOSE_WITHIN).await?;
+    }
+    Ok(sweep::entries(&calls.log, Removal::Customer { user, site }).await?)
+}
+
+/// Returns whether a row is the answer of a public chat's team to a user whom `is_meant` picks.
+fn is_answer_to(
+    state: &HubState,
+    key: ForumKey,
+    row: &v1::MessageStored,
+    is_meant: impl Fn(u32) -> bool,
+) -> bool {
+    // A question has the same mark, and names whoever owned the site then. Its author has a conversation.
+    let asks = |site, author| {
+        state.user_role(site, author) == SiteRole::Visitor
+            && state.sites().conversation(site, author, key).is_some()
+    };
+    let is_question =
+        state.sites().of_forum(key).zip(row.author_id).is_some_and(|(site, author)| asks(site, author));
+    is_to_team(row)
+        && !is_question
+        && row.whisper_to_id.is_some_and(|to| state.is_purged_in(key, to, is_meant))
 }
 
 /// A site's forums with the time of their newest messages, the latest first.
@@ -128,10 +186,14 @@ async fn purge_rows(
     let robots = loop_atomjump::fake_ip(b"");
     let is_named = |user: u32| purge.users.contains(&user);
     let is_purged = |user: u32| calls.log.read(|state| state.is_purged_in(key, user, is_named));
+    let is_theirs = calls.log.read(|state| state.is_own_conversation(key, is_named));
+    let is_answer = |row: &CheckedRow| {
+        purge.is_erasure && calls.log.read(|state| is_answer_to(state, key, row, is_named))
+    };
     let (own, others): (Vec<_>, Vec<_>) = all.into_iter().partition(|row| {
         // Imported messages may have no author either, and are no robot's.
         let author = row.author_id.filter(|user| *user != 0).or((row.author_address == robots).then_some(0));
-        row.id < purge.before_message_id && author.is_some_and(is_purged)
+        row.id < purge.before_message_id && (is_theirs || author.is_some_and(is_purged) || is_answer(row))
     });
     rows::remove_rows(calls, forum, own, 0).await?;
     for row in others.into_iter().map(CheckedRow::into_inner) {

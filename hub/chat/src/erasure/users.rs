@@ -213,11 +213,14 @@ pub(crate) async fn count_messages(calls: &Calls, report: &mut v1::ErasureReport
     });
 
     let mut is_exact = true;
-    for Written { forum, after, guests, .. } in written_in(calls, user_id).await {
+    for Written { forum, key, after, guests, .. } in written_in(calls, user_id).await {
+        let is_theirs = calls.log.read(|state| state.is_own_conversation(key, |holder| holder == user_id));
         let mut walk = calls.walk(Grant::of_hub(forum), after);
         while let Ok(Some(rows)) = walk.next().await {
             let authors = rows.iter().filter_map(|row| row.author_id);
-            authors.filter(|author| *author == user_id || guests.contains(author)).for_each(|_| count(forum));
+            authors
+                .filter(|author| is_theirs || *author == user_id || guests.contains(author))
+                .for_each(|_| count(forum));
         }
         is_exact &= walk.is_over();
     }
@@ -388,6 +391,11 @@ async fn erase_from_forum(
         let later = first.into_iter().flat_map(|at_s| known.between((at_s, 0), None));
         after = later.map(|message| message.id - 1).fold(after, u32::min);
     }
+    // The team's answers and notes are about this user alone, and nobody could find them without the conversation.
+    let is_theirs = calls.log.read(|state| state.is_own_conversation(key, |holder| holder == user));
+    if is_theirs {
+        after = 0;
+    }
     // A message that cannot be revised must not keep the user's later ones.
     let (mut removed, mut deferred, mut revised) = (BTreeSet::new(), Vec::new(), Ok(()));
     let mut walk = calls.walk(Grant::of_hub(forum), after);
@@ -395,7 +403,7 @@ async fn erase_from_forum(
         && let Some(page) = walk.next().await?
     {
         let (own, mut others): (Vec<_>, Vec<_>) =
-            page.into_iter().partition(|row| row.author_id == Some(user));
+            page.into_iter().partition(|row| is_theirs || row.author_id == Some(user));
         removed.extend(own.iter().map(|row| row.id));
         erase_imported_images(calls, &own).await?;
         rows::remove_rows(calls, forum, own, 0).await?;

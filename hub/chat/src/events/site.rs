@@ -326,7 +326,8 @@ impl SiteFollower {
                 (state.forum(forum)?.key, Journal::replayed(self.record, records.into_iter()));
             journal.update(state, (self.group_id, key), || people.remove(&forum).unwrap_or_default());
             let guests = user.map(|user| state.guests_in(Some(key), user)).unwrap_or_default();
-            let viewer = Viewer { guests, ..Viewer::new(user, &address) };
+            let reads_notes = state.reads_notes(&self.session_id, key);
+            let viewer = Viewer { guests, reads_notes, ..Viewer::new(user, &address) };
             let named = |one: Arc<SharedEvent>| v1::ForumEvent {
                 forum: self.name_of(state, key),
                 cursor: None,

@@ -24,7 +24,7 @@ use super::{
     policy::{self, Act, Audience, Author, Ruling},
     pressure::Pressure,
 };
-use crate::access::named_site;
+use crate::access::{is_note, named_site};
 
 /// A form can send any `msg_id`, and a receipt would not keep a longer one.
 const MSG_ID_BYTES_MAX: usize = 64;
@@ -242,6 +242,7 @@ impl<'a> Screening<'a> {
             approved: false,
             page: self.page(write).unwrap_or_default(),
             addressed: Vec::new(),
+            is_note: is_note(self.state, write, post),
         }
     }
 
@@ -259,6 +260,7 @@ impl<'a> Screening<'a> {
                 && self.state.sites().conversation(self.scope, visitor, write.forum.key).is_some()
         };
         match sender.recipient {
+            _ if sender.is_note => Some(Addressing::Note),
             0 if site.desk => Some(Addressing::WholeForum),
             // It must not go to the forum's subscribers, who need not be of the staff. Moderators read it in the inbox.
             0 if sender.to_staff => Some(Addressing::Team(site.owner)),

@@ -1,7 +1,10 @@
 //! The conversations in a site's inbox, which its staff share.
 
 use futures::{StreamExt, stream};
-use loop_atomjump::{Message, People, State, name_with_mark};
+use loop_atomjump::{
+    Message, People, State, name_with_mark,
+    post::{is_note, is_to_team},
+};
 use loop_hub_gateway::{CallError, SiteError};
 use loop_proto::{ids::ForumKey, sites::Scope, v1};
 use loop_raft_store::machine::{
@@ -27,7 +30,7 @@ pub(super) fn at(sites: &Sites, key: &Key) -> Option<v1::Conversation> {
     Some((**conversation).clone())
 }
 
-fn find(cx: &Context<'_>, id: &str) -> Result<(Key, v1::Conversation), SiteError> {
+pub(super) fn find(cx: &Context<'_>, id: &str) -> Result<(Key, v1::Conversation), SiteError> {
     let (site, _) = cx.require_site(SiteRole::Moderator)?;
     let key =
         Key::new(site, Kind::Conversation, u128::from_str_radix(id.trim(), 16).map_err(|_| NO_CONVERSATION)?);
@@ -130,11 +133,12 @@ pub(super) fn site_message(
     people: &People,
 ) -> Option<v1::SiteMessage> {
     let message = Some(Message::from_row(row)).filter(|message| message.state == State::Published)?;
-    let v1::ChatMessage { author, recipient, to_staff, .. } =
+    let v1::ChatMessage { author, recipient, to_staff, note, .. } =
         Describer::new(state, Some(forum), people).message(row);
     let author = author?;
     let home = home_of(state.sites(), forum, row);
-    let answered = home.as_ref().filter(|home| ![home.guest, home.holder].contains(&author.id));
+    let answered =
+        home.as_ref().filter(|home| note.is_none() && ![home.guest, home.holder].contains(&author.id));
     let reaction =
         |one: &v1::Reaction| v1::SiteReaction { emoji: one.emoji.clone(), user_ids: one.user_ids.clone() };
     Some(v1::SiteMessage {
@@ -154,26 +158,27 @@ pub(super) fn site_message(
         signed_on: author.signed_on.is_some(),
         recipient: recipient.as_ref().map(name_with_mark).unwrap_or_default(),
         to_staff: to_staff.is_some(),
+        note: note.is_some(),
     })
 }
 
 /// The conversation that a message is in.
-struct Home {
-    key: Key,
+pub(super) struct Home {
+    pub key: Key,
     /// Who has begun it, and whose it is now.
     guest: u32,
-    holder: u32,
+    pub holder: u32,
 }
 
-fn home_of(sites: &Sites, forum: ForumKey, row: &v1::MessageStored) -> Option<Home> {
+pub(super) fn home_of(sites: &Sites, forum: ForumKey, row: &v1::MessageStored) -> Option<Home> {
     let site = sites.of_forum(forum)?;
-    let found = if sites.is_desk(site) && row.whisper_to_address.is_empty() {
+    let found = if sites.is_desk(site) && (row.whisper_to_address.is_empty() || is_note(row)) {
         sites.conversation(site, sites.forum(site, forum)?.visitor, forum)
     } else {
         let readers = [row.author_id, row.whisper_to_id].into_iter().flatten();
         readers
             .filter_map(|user| sites.conversation(site, user, forum))
-            .find(|one| one.message_ids.contains(&row.id))
+            .find(|one| one.message_ids.contains(&row.id) || one.is_truncated && is_to_team(row))
     }?;
     let (guest, holder) = (found.user_id, sites.holder(site, found));
     Some(Home { key: Key::of_conversation(site, guest, forum), guest, holder })

@@ -13,7 +13,8 @@ use tokio::time::Instant;
 
 use super::{
     context::{Context, Reply, page},
-    ownership::{release, shown},
+    ownership::shown,
+    removal::release,
 };
 use crate::{
     describe::name_or_id,

@@ -236,12 +236,7 @@ pub(super) async fn delete_messages(cx: &Context<'_>, user: u32, also: &[u32]) -
         let person = Person::find(cx, state, scope, user)?;
         let others = find_all(cx, state, scope, also)?;
         let users: BTreeSet<u32> = others.iter().chain([&person]).map(|one| one.user).collect();
-        let purge = v1::Purge {
-            users: users.iter().copied().collect(),
-            before_message_id: u32::try_from(state.ids().message).unwrap_or(u32::MAX),
-            through_record: state.newest(),
-            at_s: cx.now.seconds(),
-        };
+        let purge = purge::of_users(state, users.iter().copied().collect(), cx.now);
         Ok::<_, SiteError>((person, users, purge))
     })?;
     let detail = match users.len() - 1 {

@@ -38,7 +38,8 @@ pub(super) async fn transfer(cx: &Context<'_>, email: &str) -> Reply {
 
     let (_, before) = cx.require_site(SiteRole::Operator)?;
     // The webhooks would go on sending private messages to whomever the former owner has chosen.
-    let site = v1::SiteRecord { webhooks: Vec::new(), ..before.clone() };
+    let mut site = v1::SiteRecord { webhooks: Vec::new(), ..before.clone() };
+    cx.read(|state| state.dismiss(&mut site, before.owner, cx.now));
     let store = with_owner(cx, scope, site, owner.user).chain(owner.invitation(cx, scope));
     cx.change(scope, before.version, store, Vec::new()).await?;
     Ok(owner.tell(cx, &scope.site_id(), shown(cx, scope, cx.role)?))

@@ -1,11 +1,9 @@
 //! What owners and operators decide: sites, their settings and keys.
 
-use std::collections::BTreeSet;
-
 use data_encoding::HEXLOWER;
 use loop_atomjump::{escape::attr, post::Post};
 use loop_hub_gateway::SiteError;
-use loop_proto::{ids::ForumKey, sites::Scope, v1};
+use loop_proto::{sites::Scope, v1};
 use loop_raft_store::machine::{
     Account, HubState, Mailbox,
     sites::{Destination, Entry, Kind, Queue, SiteRole, Value},
@@ -16,14 +14,9 @@ use super::{
     context::{Context, NO_SITE, Reply, page},
     conversations, inbox,
     invitations::NewOwner,
-    retention,
     settings::{self, Stored, checks},
 };
-use crate::{
-    calls::not_changed,
-    erasure::{expiry::forums_of, inventory::Removal, rows, sweep},
-    screening::{filters, origins},
-};
+use crate::screening::{filters, origins};
 
 /// Sites that one account makes for itself.
 const SITES_PER_OWNER_MAX: usize = 20;
@@ -323,58 +316,6 @@ pub(super) async fn retire_key(cx: &Context<'_>) -> Reply {
         Ok(String::new())
     };
     update(cx, (SiteRole::Owner, "retire_key"), edit).await
-}
-
-/// Prepares forums for leaving their site. Outside sites, subscribers read what is written to the owners.
-pub(super) async fn release(
-    cx: &Context<'_>,
-    (scope, site): (Scope, &v1::SiteRecord),
-    forums: Vec<ForumKey>,
-) -> Result<(), SiteError> {
-    let leaving: BTreeSet<_> = forums.iter().copied().collect();
-    for moderator in &site.moderators {
-        rows::end_subscriptions(cx.calls, *moderator, |_, forum| leaving.contains(&forum)).await?;
-    }
-    confinement::hand_down(cx, &forums, site.desk).await?;
-    retention::hand_down(cx, scope, forums).await
-}
-
-/// The site's own record goes last, so that a removal that breaks off can be asked for again.
-pub(super) async fn remove_site(cx: &Context<'_>) -> Reply {
-    let ((scope, site), log) = (cx.require_site(SiteRole::Owner)?, &cx.calls.log);
-    let sites = cx.read(|state| state.sites().clone());
-    let forums = forums_of(&sites, scope);
-    // A bulk deletion that is under way goes on in each forum.
-    let purges: Vec<Entry> = sites.of_kind(scope, Kind::Purge).map(|entry| (**entry).clone()).collect();
-    for own in forums.iter().copied().map(Scope::of_forum).filter(|_| !purges.is_empty()) {
-        let moved: Vec<_> =
-            purges.iter().map(|purge| Entry::new(own, purge.key.id, purge.value.clone())).collect();
-        cx.change(own, 0, moved, Vec::new()).await?;
-    }
-    release(cx, (scope, &site), forums).await?;
-    // Without their identities, the sessions of its single sign-on would be valid everywhere.
-    let user_of =
-        |value: &Value| if let Value::Identity(identity) = value { Some(identity.user_id) } else { None };
-    let users: BTreeSet<u32> =
-        sites.of_kind(scope, Kind::Identity).filter_map(|entry| user_of(&entry.value)).collect();
-    let signed_on = |state: &HubState, portion| {
-        state
-            .live_sessions(portion)
-            .filter(|session| users.contains(&session.user_id))
-            .map(|session| session.id.clone())
-            .collect()
-    };
-    sweep::log_out(log, sweep::sessions(log, signed_on).await).await.map_err(|error| not_changed(&error))?;
-    sweep::entries(log, Removal::Site(scope)).await.map_err(|error| not_changed(&error))?;
-    // Its widget may stay on a page. With this in place of the site, no forum is opened under its id.
-    let mut closed = sites.confinement(scope).unwrap_or_default();
-    closed.members_only |= site.desk;
-    let closed = closed.members_only.then(|| Entry::of(scope, Value::Confinement(closed)));
-    cx.change(scope, 0, closed, vec![Entry::of(scope, Value::Site(Box::new(site))).to_wire()]).await?;
-    // Somebody may have signed on in between.
-    sweep::log_out(log, sweep::sessions(log, signed_on).await).await.map_err(|error| not_changed(&error))?;
-    cx.catch_up().await?;
-    Ok(v1::SiteReply::default())
 }
 
 pub(super) fn list_log(cx: &Context<'_>, asked: v1::ListPage) -> Reply {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use loop_atomjump::{display_name, name_with_mark, traces};
 use loop_hub_gateway::SiteError;
-use loop_proto::{ids::EmailKey, uploads::Variant, v1};
+use loop_proto::{ids::EmailKey, sites::Scope, v1};
 use loop_raft_store::machine::{HubState, PersonalData};
 use tokio::{task::yield_now, time::Instant};
 
@@ -55,7 +55,9 @@ async fn profile(cx: &Context<'_>, user_id: u32) -> v1::PersonalData {
     let account = cx.read(|state| state.accounts().of_user(user_id).cloned());
     for record in cx.read(HubState::inventory) {
         match record {
-            PersonalData::Entries => data.sites = entries(cx, user_id).await,
+            PersonalData::Entries => {
+                data.sites = entries(cx, user_id).await.into_iter().map(|(_, record)| record).collect();
+            }
             PersonalData::Mail => cx.read(|state| {
                 let key = account.as_ref().map(|account| EmailKey::of(&account.email));
                 let own = state.mail().asked().filter(|(_, asked)| Some(asked.mail.account) == key);
@@ -83,10 +85,8 @@ async fn profile(cx: &Context<'_>, user_id: u32) -> v1::PersonalData {
             PersonalData::Images => {
                 let group = cx.calls.log.group_id();
                 let names = cx.read(|state| users::images_of(state, group, user_id));
-                data.images = names
-                    .iter()
-                    .map(|name| format!("{}{}", cx.call.base_url, name.path(Variant::Large)))
-                    .collect();
+                data.images =
+                    names.iter().map(|name| format!("{}{}", cx.call.base_url, name.best_path())).collect();
             }
             PersonalData::Typing => cx.read(|state| {
                 data.sites.extend(
@@ -101,7 +101,8 @@ async fn profile(cx: &Context<'_>, user_id: u32) -> v1::PersonalData {
     data
 }
 
-async fn entries(cx: &Context<'_>, user: u32) -> Vec<v1::PersonalRecord> {
+/// Returns the entries that are about a user, each with its scope.
+pub(super) async fn entries(cx: &Context<'_>, user: u32) -> Vec<(Scope, v1::PersonalRecord)> {
     let (mut records, mut after) = (Vec::new(), None);
     loop {
         let end = cx.read(|state| {
@@ -116,11 +117,9 @@ async fn entries(cx: &Context<'_>, user: u32) -> Vec<v1::PersonalRecord> {
                     .sites()
                     .site(entry.key.scope)
                     .and_then(|site| Some(site.settings.as_ref()?.name.clone()));
-                records.push(v1::PersonalRecord {
-                    site: site.unwrap_or_default(),
-                    kind: kind.to_owned(),
-                    text,
-                });
+                let record =
+                    v1::PersonalRecord { site: site.unwrap_or_default(), kind: kind.to_owned(), text };
+                records.push((entry.key.scope, record));
             }
             end
         });

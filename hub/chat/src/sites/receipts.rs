@@ -57,10 +57,11 @@ const fn plan(action: &Action) -> Option<(Answer, Option<Kind>)> {
         A::InviteModerator(_)                             => (Answer::Invitation, None),
         A::Ban(v1::BanUser { delete_messages: true, .. }) => (Answer::Moderation, Some(Kind::Purge)),
         A::Ban(_) | A::RemoveMember(_) | A::DeleteMessages(_) => (Answer::Moderation, None),
+        A::EraseCustomer(_)                               => (Answer::Moderation, Some(Kind::Purge)),
         A::SetRetention(_)                                => (Answer::Retention, None),
         A::SetConfinement(_)                              => (Answer::Confinement, None),
         A::TestWebhook(_)                                 => (Answer::Pending, None),
-        A::RemoveSite(_)                                  => (Answer::Nothing, Some(Kind::Site)),
+        A::RemoveSite(_) | A::RemoveDesk(_)               => (Answer::Nothing, Some(Kind::Site)),
         A::Unban(_) | A::Pin(_) | A::Approve(_) | A::Dismiss(_) | A::DismissHeld(_)
         | A::ResolveConversation(_)                       => (Answer::Nothing, None),
         _ => return None,
@@ -184,9 +185,14 @@ async fn answer(cx: &Context<'_>, answer: Answer, receipt: &v1::SiteReceipt) -> 
             let scope = cx.require(SiteRole::Moderator)?;
             let deletes = matches!(
                 cx.call.request.action,
-                Some(Action::DeleteMessages(_) | Action::Ban(v1::BanUser { delete_messages: true, .. }))
+                Some(
+                    Action::DeleteMessages(_)
+                        | Action::EraseCustomer(_)
+                        | Action::Ban(v1::BanUser { delete_messages: true, .. })
+                )
             );
-            let bans = !matches!(cx.call.request.action, Some(Action::DeleteMessages(_)));
+            let bans =
+                !matches!(cx.call.request.action, Some(Action::DeleteMessages(_) | Action::EraseCustomer(_)));
             Ok(cx.read(|state| {
                 let ban =
                     state.sites().get(&Key::new(scope, Kind::Ban, receipt.user_id.into())).filter(|_| bans);

@@ -8,7 +8,7 @@ use std::{
 };
 
 use futures::{StreamExt, future::join_all, stream};
-use loop_atomjump::{Message, State, Words, find::Sought};
+use loop_atomjump::{Message, State, Words, find::Sought, post::is_note};
 use loop_hub_gateway::{CallError, SiteError};
 use loop_proto::{
     ids::{ForumId, ForumKey},
@@ -243,6 +243,8 @@ fn grant_of(state: &HubState, key: &Key) -> Option<Grant> {
 }
 
 /// A conversation lists only its newest messages. At a desk the older ones are known all the same: they are its forum's public ones.
+/// Its notes are found too.
 fn belongs_to(conversation: &v1::Conversation, row: &v1::MessageStored, is_desk: bool) -> bool {
-    conversation.message_ids.contains(&row.id) || is_desk && !Message::from_row(row).is_private()
+    conversation.message_ids.contains(&row.id)
+        || is_desk && (is_note(row) || !Message::from_row(row).is_private())
 }

@@ -23,11 +23,11 @@ use tokio::time::Instant;
 use super::{
     bots, confinement,
     context::{Context, Reply},
-    conversations, export, forums, inbox, invitations, members, moderation, new_owner, notifications,
-    ownership, personal_data, prefixes, push,
+    conversations, customers, export, forums, inbox, invitations, members, moderation, new_owner,
+    notifications, ownership, personal_data, prefixes, push,
     receipts::Once,
-    resumed_search, retention, search, settings, sign_on, staff, subscribers, takedown, visitors, webhooks,
-    welcome,
+    removal, resumed_search, retention, search, settings, sign_on, staff, subscribers, takedown, visitors,
+    webhooks, welcome,
 };
 use crate::{
     access::{Resumed, Way, own_forum, pass_of},
@@ -250,7 +250,8 @@ async fn dispatch(cx: &Context<'_>, action: Action) -> Reply {
         Action::RotateKey(_) => ownership::rotate_key(cx).await,
         Action::RetireKey(_) => ownership::retire_key(cx).await,
         Action::ListLog(page) => ownership::list_log(cx, page),
-        Action::RemoveSite(_) => ownership::remove_site(cx).await,
+        Action::RemoveSite(_) => removal::remove_site(cx).await,
+        Action::RemoveDesk(asked) => removal::remove_desk(cx, asked).await,
         Action::Transfer(account) => new_owner::transfer(cx, &account.email).await,
         Action::SetPolicy(policy) => ownership::set_policy(cx, policy).await,
         Action::EraseMessage(asked) => takedown::erase_message(cx, asked).await,
@@ -282,7 +283,7 @@ async fn dispatch(cx: &Context<'_>, action: Action) -> Reply {
         Action::EntrustPeer(asked) => confinement::entrust(cx, asked).await,
         Action::ListMembers(page) => members::list(cx, page).await,
         Action::RemoveMember(asked) => members::remove(cx, asked).await,
-        Action::ExportSite(from) => export::part(cx, from).await,
+        Action::ExportSite(from) => export::site(cx, from).await,
         action => dispatch_support(cx, action).await,
     }
 }
@@ -295,6 +296,9 @@ async fn dispatch_support(cx: &Context<'_>, action: Action) -> Reply {
         Action::SearchConversations(asked) => search::search(cx, asked).await,
         Action::ShowConversation(asked) => conversations::show(cx, asked).await,
         Action::ResolveConversation(asked) => conversations::resolve(cx, asked).await,
+        Action::DownloadConversation(asked) => export::conversation(cx, asked).await,
+        Action::ExportCustomer(asked) => customers::export(cx, asked).await,
+        Action::EraseCustomer(asked) => customers::erase(cx, &asked.id).await,
         Action::SetTopics(topics) => notifications::set_topics(cx, topics).await,
         Action::SetSupport(asked) => {
             ownership::change_settings(cx, (Owner, "set_support"), |stored| stored.support = asked.clone())

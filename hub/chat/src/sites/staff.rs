@@ -49,8 +49,10 @@ pub(super) async fn add_moderator(cx: &Context<'_>, email: &str) -> Reply {
 
 pub(super) async fn remove_moderator(cx: &Context<'_>, user: u32) -> Reply {
     let edit = |site: &mut v1::SiteRecord| {
-        site.moderators.retain(|other| *other != user);
         Ok(cx.read(|state| {
+            if site.moderators.contains(&user) {
+                state.dismiss(site, user, cx.now);
+            }
             state.accounts().of_user(user).map_or(format!("user {user}"), |account| account.email.clone())
         }))
     };

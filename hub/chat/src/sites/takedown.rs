@@ -13,7 +13,7 @@ use loop_proto::{
     v1::{self, command::Body},
 };
 use loop_raft_store::machine::{
-    HubState, Upload,
+    HubState, Mailbox, Upload,
     sites::{Entry, Key, Kind, SiteRole, Value},
 };
 use percent_encoding::percent_decode_str;
@@ -41,7 +41,7 @@ fn require_operator(cx: &Context<'_>) -> Result<(), SiteError> {
 }
 
 /// Refuses an erasure that a backup could undo.
-fn check_room(state: &HubState) -> Result<(), SiteError> {
+pub(super) fn check_room(state: &HubState) -> Result<(), SiteError> {
     match state.tombstones().len() as u64 >= state.bounds().tombstones_max {
         true => Err(SiteError::Conflict(
             "the limit of tombstones is reached: raise it with `hubctl bounds set tombstones=…`".to_owned(),
@@ -181,7 +181,8 @@ pub(super) async fn erase_image(cx: &Context<'_>, asked: v1::EraseImage) -> Repl
     let text = percent_decode_str(&asked.url).decode_utf8_lossy();
     let (name, _) = UploadName::each_in(&text).next().ok_or_else(|| {
         SiteError::Invalid(
-            "this is no address of a shared image: those end like /images/im/upl414-123.jpg".to_owned(),
+            "this is no address of a shared image or document: those end like /images/im/upl414-123.jpg"
+                .to_owned(),
         )
     })?;
     let uploads = cx.read(|state| state.uploads().clone());
@@ -205,21 +206,40 @@ pub(super) async fn erase_image(cx: &Context<'_>, asked: v1::EraseImage) -> Repl
     report(v1::ErasureReport { user_id: name.user, images: names.len() as u32, ..Default::default() })
 }
 
-fn find_user(state: &HubState, typed: &str) -> Result<u32, SiteError> {
+/// Returns the users who have an address: its account first, and then the visitors who have left it in a site.
+fn users_with(state: &HubState, email: &str) -> Vec<u32> {
+    let sites = state.sites();
+    let contacts = sites.all().flat_map(|site| sites.of_kind(site, Kind::Contact));
+    let visitors = contacts.filter_map(|entry| match &entry.value {
+        Value::Contact(contact)
+            if contact.user_id != Mailbox::OF_SITE && contact.email.eq_ignore_ascii_case(email) =>
+        {
+            Some(contact.user_id)
+        }
+        _ => None,
+    });
+    let account = state.accounts().get(email).map(|account| account.user);
+    let visitors: BTreeSet<u32> = visitors.filter(|user| Some(*user) != account).collect();
+    account.into_iter().chain(visitors).collect()
+}
+
+/// Returns the user whom an operator has named, and any others with the same address.
+fn find_user(state: &HubState, typed: &str) -> Result<(u32, Vec<u32>), SiteError> {
     // Mail programs copy an address as `Ann <ann@example.org>`.
     let typed = typed.rsplit('<').next().unwrap_or(typed).trim().trim_end_matches('>');
     if typed.contains('@') {
-        let account = normalize::address(typed).and_then(|email| state.accounts().get(&email));
-        return account
-            .map(|account| account.user)
-            .ok_or(SiteError::NotFound("there is no account with that address"));
+        let users = normalize::address(typed).map(|email| users_with(state, &email)).unwrap_or_default();
+        let (first, others) = users.split_first().ok_or(SiteError::NotFound(
+            "there is no account with that address, and no visitor has left it",
+        ))?;
+        return Ok((*first, others.to_vec()));
     }
     match typed.trim_start_matches('u').parse::<u32>() {
-        Ok(user) if (1..state.ids().user).contains(&user.into()) => Ok(user),
+        Ok(user) if (1..state.ids().user).contains(&user.into()) => Ok((user, Vec::new())),
         Ok(_) => Err(SiteError::NotFound("there is no such user")),
-        Err(_) => Err(SiteError::Invalid(
-            "name the user by their id, such as u420, or by their account's address".to_owned(),
-        )),
+        Err(_) => {
+            Err(SiteError::Invalid("name the user by their id, such as u420, or by their address".to_owned()))
+        }
     }
 }
 
@@ -227,12 +247,18 @@ pub(super) async fn erase_user(cx: &Context<'_>, asked: v1::EraseUser) -> Reply 
     require_operator(cx)?;
     let group = cx.calls.log.group_id();
     let mut erased = cx.read(|state| {
-        let user_id = find_user(state, &asked.user)?;
+        let (user_id, other_user_ids) = find_user(state, &asked.user)?;
         users::check(state, user_id).and_then(|()| check_room(state))?;
         let account =
             state.accounts().of_user(user_id).map(|account| account.email.clone()).unwrap_or_default();
         let images = users::images_of(state, group, user_id).len() as u32;
-        Ok::<_, SiteError>(v1::ErasureReport { user_id, account, images, ..Default::default() })
+        Ok::<_, SiteError>(v1::ErasureReport {
+            user_id,
+            account,
+            images,
+            other_user_ids,
+            ..Default::default()
+        })
     })?;
     let user = erased.user_id;
     erased.sessions = sweep::sessions_of(&cx.calls.log, user).len() as u32;
@@ -253,6 +279,17 @@ pub(super) async fn begin_erasure(
     keep_messages: bool,
     event: Option<Entry>,
 ) -> Reply {
+    let job = store_erasure(cx, user_id, keep_messages, event).await?;
+    Ok(rows::attempt(cx.deadline, users::run(cx.calls, &job, &mut BTreeSet::new())).await)
+}
+
+/// Only stores it. The leader takes it up after some seconds.
+pub(super) async fn store_erasure(
+    cx: &Context<'_>,
+    user_id: u32,
+    keep_messages: bool,
+    event: Option<Entry>,
+) -> Result<v1::UserErasure, SiteError> {
     let (through_record, under_way) = cx.read(|state| {
         users::check(state, user_id)?;
         let job = state.sites().get(&Key::new(Scope::GROUP, Kind::Erasure, user_id.into()));
@@ -271,7 +308,7 @@ pub(super) async fn begin_erasure(
         Vec::new(),
     )
     .await?;
-    Ok(rows::attempt(cx.deadline, users::run(cx.calls, &job, &mut BTreeSet::new())).await)
+    Ok(job)
 }
 
 pub(super) fn list(cx: &Context<'_>, asked: v1::ListPage) -> Reply {

@@ -146,7 +146,7 @@ fn desk_status(
         })
     };
     let is_closed =
-        sites.extras().get(scope).and_then(|extras| hours::opens_at(extras, cx.now.seconds())).is_some();
+        sites.extras().get(scope).and_then(|extras| hours::closed(extras, cx.now.seconds())).is_some();
     v1::DeskStatus {
         forum: cx.call.request.forum.clone(),
         greeting,

@@ -30,8 +30,8 @@ const MEMORY_VARIABLE: &str = "LOOP_PICTURE_MEMORY";
 /// It may take this much if it is not told. That is enough for an ordinary photo of 40 megapixels.
 const MEMORY_BYTES_USUAL: u64 = 256 << 20;
 /// What it ends with says why there is nothing to show: the place in this list, counted from [`FIRST_REASON`].
-const REASONS: [Unusable; 4] =
-    [Unusable::NoPicture, Unusable::TooLarge, Unusable::Damaged, Unusable::TooDetailed];
+const REASONS: [Unusable; 5] =
+    [Unusable::NoPicture, Unusable::TooLarge, Unusable::Damaged, Unusable::TooDetailed, Unusable::Heic];
 const FIRST_REASON: u8 = 10;
 
 /// The whole program: what was sent comes in; the length of the small JPEG, that one and the large one go out.

@@ -15,13 +15,14 @@ pub(super) fn number_of(key: IdempotencyKey, image: ContentHash) -> u64 {
 }
 
 /// Refuses an image whose key another image of this session's user has had, for as long as hubs recognise the retries of posts.
-pub(super) fn check_unused(state: &HubState, session: &str, number: u64) -> Result<(), AccessRefusal> {
+pub(super) fn check_unused(state: &HubState, session: &str, name: UploadName) -> Result<(), AccessRefusal> {
     let Some(user) = state.user_of(session) else { return Ok(()) };
-    if state.uploads().upload(UploadName { user, number }).is_some() {
+    if state.uploads().upload(UploadName { user, ..name }).is_some() {
         return Ok(());
     }
-    let before_first = UploadName { user, number: (number & !LOWER_HALF).saturating_sub(1) };
-    let last = UploadName { user, number: number | LOWER_HALF };
+    let before_first =
+        UploadName { user, number: (name.number & !LOWER_HALF).saturating_sub(1), is_document: true };
+    let last = UploadName { user, number: name.number | LOWER_HALF, is_document: true };
     let since_ms = state.elapsed_time().0.saturating_sub(state.bounds().receipt_age_ms);
     let mut with_key = state.uploads().after(Some(before_first)).take_while(|(name, _)| *name <= last);
     if with_key.any(|(_, other)| other.stored_at.0 > since_ms) {

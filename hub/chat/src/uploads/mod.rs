@@ -1,6 +1,6 @@
-//! Pictures that people share: made smaller, put on peers, and then agreed on.
+//! Pictures and documents that people share: made smaller or checked, put on peers, and then agreed on.
 //!
-//! Owns the order of that. How long a picture stays is the log's business; its bytes take the way of published files.
+//! Owns the order of that. How long one stays is the log's business; its bytes take the way of published files.
 
 pub mod helper;
 mod keys;
@@ -16,22 +16,24 @@ use loop_hub_consensus::{
     log::{AgreedLog, ProposeError},
 };
 use loop_hub_fleet::content::{Content, Upload, hash_of};
-use loop_hub_gateway::{CallError, UploadError};
+use loop_hub_gateway::{Attachment, CallError, UploadError};
 use loop_net::io::Io;
 use loop_proto::{
+    documents,
     overload::Resource,
     session::IdempotencyKey,
+    sites::Scope,
     uploads::{UNNAMED_PATH, UploadName, Variant},
     v1,
 };
-use loop_raft_store::machine::uploads::UploadLimit;
+use loop_raft_store::machine::{HubState, level, uploads::UploadLimit};
 use tokio::time::{Instant, timeout_at};
 
 use self::picture::Picture;
 use self::preparer::Preparer;
 use crate::calls::not_agreed;
 
-/// Takes pictures.
+/// Takes pictures and documents.
 pub struct Uploads {
     log: AgreedLog,
     content: Arc<Content>,
@@ -52,32 +54,80 @@ impl Uploads {
         self
     }
 
-    /// Takes a picture for whoever has this session. Where it is served from now on, on every hub.
-    pub async fn store(&self, session: &str, sent: Bytes, deadline: Instant) -> Result<String, UploadError> {
-        let mut number = [0; 8];
-        self.io.fill_random(&mut number);
-        self.store_as(session, sent, u64::from_be_bytes(number), deadline).await
-    }
-
-    /// The same under a number that follows from the key and the picture. The log stores nothing new for a number that its user has.
-    pub async fn store_once(
+    /// Takes an attachment for whoever has this session, and returns the path at which every hub serves it from now on.
+    ///
+    /// With a `key`, its number follows from that and from its bytes. The log stores nothing new for a number that its user has.
+    pub async fn store(
         &self,
         session: &str,
-        sent: Bytes,
-        key: IdempotencyKey,
+        sent: Attachment,
+        key: Option<IdempotencyKey>,
         deadline: Instant,
     ) -> Result<String, UploadError> {
-        let number = keys::number_of(key, hash_of(&sent));
-        self.log.fresh(deadline).await.map_err(CallError::from)?;
-        self.log.read(|state| keys::check_unused(state, session, number)).map_err(CallError::from)?;
-        self.store_as(session, sent, number, deadline).await
+        let (sent, is_document) = match sent {
+            Attachment::Picture(file) => (file, false),
+            Attachment::Document { forum, file } => {
+                self.check_document(&forum, &file, deadline).await?;
+                (file, true)
+            }
+        };
+        let number = match key {
+            Some(key) => keys::number_of(key, hash_of(&sent)),
+            None => self.random_number(),
+        };
+        let name = UploadName { user: 0, number, is_document };
+        if key.is_some() {
+            self.log.fresh(deadline).await.map_err(CallError::from)?;
+            self.log.read(|state| keys::check_unused(state, session, name)).map_err(CallError::from)?;
+        }
+        self.store_as(session, sent, name, deadline).await
     }
 
+    fn random_number(&self) -> u64 {
+        let mut number = [0; 8];
+        self.io.fill_random(&mut number);
+        u64::from_be_bytes(number)
+    }
+
+    async fn check_document(&self, forum: &str, file: &[u8], deadline: Instant) -> Result<(), UploadError> {
+        self.log.fresh(deadline).await.map_err(CallError::from)?;
+        let site = Scope::of_prefix(forum.as_bytes());
+        if !self.log.read(|state| site.is_some_and(|site| state.sites().is_desk(site))) {
+            return Err(UploadError::refused(
+                "Only a support desk takes documents. Here you can send pictures: JPEG, PNG, GIF or WebP.",
+            ));
+        }
+        if self.log.read(HubState::level) < level::RELEASE_2_0 {
+            return Err(CallError::Upgrading.into());
+        }
+        documents::check(file).map_err(|why| UploadError::refused(why.to_string()))
+    }
+
+    /// Returns the two files of an upload.
+    async fn files_of(
+        &self,
+        sent: Bytes,
+        is_document: bool,
+        deadline: Instant,
+    ) -> Result<[Vec<u8>; 2], UploadError> {
+        if is_document {
+            return Ok(documents::split(&sent));
+        }
+        // A copy of what was served would be encoded once more, and get another hash.
+        self.check_allowed([hash_of(&sent)])?;
+        let prepared = self.preparer.prepare(sent, deadline).await;
+        if matches!(prepared, Err(UploadError::Unserved(CallError::Overloaded))) {
+            self.io.refusals().count(Resource::Uploads);
+        }
+        prepared.map(|Picture { small, large }| [small, large])
+    }
+
+    /// The session may have no user yet, so `name` has none.
     async fn store_as(
         &self,
         session: &str,
         sent: Bytes,
-        number: u64,
+        name: UploadName,
         deadline: Instant,
     ) -> Result<String, UploadError> {
         if self.log.is_short_of_disk() {
@@ -87,19 +137,13 @@ impl Uploads {
         if !self.content.has_peers_by(deadline).await {
             return Err(CallError::NoPeer.into());
         }
-        self.check_limits(session, number, 0)?;
-        // A copy of what was served would be encoded once more, and get another hash.
-        self.check_allowed([hash_of(&sent)])?;
-        let prepared = self.preparer.prepare(sent, deadline).await;
-        if matches!(prepared, Err(UploadError::Unserved(CallError::Overloaded))) {
-            self.io.refusals().count(Resource::Uploads);
-        }
-        let Picture { small, large } = prepared?;
-        self.check_limits(session, number, (small.len() + large.len()) as u64)?;
-        let [small, large] = [small, large].map(|jpeg| Upload {
+        self.check_limits(session, name, 0)?;
+        let [small, large] = self.files_of(sent, name.is_document, deadline).await?;
+        self.check_limits(session, name, (small.len() + large.len()) as u64)?;
+        let [small, large] = [small, large].map(|file| Upload {
             path: UNNAMED_PATH.to_owned(),
-            hash: hash_of(&jpeg),
-            body: jpeg.into(),
+            hash: hash_of(&file),
+            body: file.into(),
         });
         self.check_allowed([small.hash, large.hash])?;
         let [small, large] = [small, large].map(|file| self.content.stored_form(file));
@@ -118,7 +162,8 @@ impl Uploads {
         let stored = self.log.propose(
             v1::StoreUpload {
                 session_id: session.to_owned(),
-                number,
+                number: name.number,
+                is_document: name.is_document,
                 small: Some(small.held_by(&with_small)),
                 large: Some(large.held_by(&with_large)),
             },
@@ -134,7 +179,7 @@ impl Uploads {
         if timeout_at(deadline, confirmed).await != Ok((true, true)) {
             return Err(CallError::Timeout.into());
         }
-        Ok(UploadName { user, number }.path(Variant::Small))
+        Ok(UploadName { user, ..name }.path(Variant::Small))
     }
 
     fn check_allowed<const N: usize>(
@@ -143,16 +188,16 @@ impl Uploads {
     ) -> Result<(), UploadError> {
         match self.log.read(|state| hashes.into_iter().any(|hash| state.is_blocked(hash))) {
             true => Err(UploadError::refused(
-                "The operator has removed this picture from the server, and it cannot be shared again.",
+                "The operator has removed this file from the server, and it cannot be shared again.",
             )),
             false => Ok(()),
         }
     }
 
     /// Spares the work and the peers' disks for a picture that the log would refuse.
-    fn check_limits(&self, session: &str, number: u64, bytes: u64) -> Result<(), UploadError> {
+    fn check_limits(&self, session: &str, name: UploadName, bytes: u64) -> Result<(), UploadError> {
         let checked = self.log.read(|state| {
-            let is_stored = |user| state.uploads().upload(UploadName { user, number }).is_some();
+            let is_stored = |user| state.uploads().upload(UploadName { user, ..name }).is_some();
             match state.user_of(session).is_some_and(is_stored) {
                 true => Ok(()),
                 false => state.check_upload(state.session(session).map(Arc::as_ref), bytes),

@@ -48,6 +48,11 @@ pub enum Unusable {
     /// Something else, or of another kind.
     #[error("This is not a picture that can be shared here: send a JPEG, PNG, GIF or WebP file.")]
     NoPicture,
+    /// iPhones save photos in this format, which no decoder here reads.
+    #[error(
+        "This photo is in the format HEIC, which cannot be shared here: send it as a JPEG, or send a screenshot of it."
+    )]
+    Heic,
     /// It would take too much to look at.
     #[error("This picture is too large: it may have 40 megapixels, and 12,000 pixels a side.")]
     TooLarge,
@@ -85,6 +90,9 @@ fn prepare_in(sizes: &Sizes, sent: &[u8]) -> Result<Picture, Unusable> {
 /// Returns the picture, on white where it is transparent, and how it must be turned. Its format follows from its first bytes, and its
 /// size is checked before any pixel is read.
 fn decode(sent: &[u8]) -> Result<(DynamicImage, Orientation), Unusable> {
+    if matches!(sent.get(4..12), Some(b"ftypheic" | b"ftypheix" | b"ftypmif1")) {
+        return Err(Unusable::Heic);
+    }
     let reader = ImageReader::new(Cursor::new(sent)).with_guessed_format();
     let mut reader = reader.map_err(|_| Unusable::NoPicture)?;
     // Which decoders there are depends on what else is built.

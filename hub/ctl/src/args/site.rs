@@ -89,6 +89,9 @@ pub enum SiteCommand {
         /// Which
         #[command(flatten)]
         site: SiteId,
+        /// What becomes of a support desk's conversations. Those that are kept are its owner's forums, which no page lists
+        #[arg(long, value_parser = ["erase", "keep"])]
+        conversations: Option<String>,
         /// Do not ask for confirmation
         #[arg(long)]
         yes: bool,
@@ -252,6 +255,10 @@ pub struct SetSite {
     /// A desk's opening hours, such as 'mon-fri 9:00-17:00, sat 10:00-14:00'; '' is always open
     #[arg(long, value_name = "LIST", value_delimiter = ',')]
     pub hours: Option<Vec<String>>,
+    /// A day or range on which a desk is closed, with an optional notice: '2027-12-24..2028-01-02 We are on holiday'.
+    /// May be repeated, and replaces all earlier ones; '' removes them
+    #[arg(long = "closed", value_name = "DATES")]
+    pub closed_dates: Option<Vec<String>>,
     /// Add or replace a saved reply, or remove it if the text is empty. May be repeated
     #[arg(long = "saved-reply", value_name = "SHORTCUT=TEXT", value_parser = saved_reply)]
     pub saved_replies: Vec<v1::SavedReply>,

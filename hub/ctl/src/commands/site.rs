@@ -79,11 +79,17 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
                     }),
                 )
             }
-            C::Remove { site, yes } => {
+            C::Remove { site, conversations, yes } => {
                 if !yes {
                     self.confirm("This removes the site with its settings, bans, held messages and keys. It cannot be undone.", "remove")?;
                 }
-                (&site.id, "", Action::RemoveSite(NoArguments {}))
+                let removal = match conversations {
+                    Some(choice) => {
+                        Action::RemoveDesk(v1::RemoveDesk { keep_conversations: choice == "keep" })
+                    }
+                    None => Action::RemoveSite(NoArguments {}),
+                };
+                (&site.id, "", removal)
             }
         };
         let reply = self.ask_site(site, forum, action).await?;
@@ -113,18 +119,7 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
         action: fn(ListPage) -> Action,
         view: fn(v1::SiteReply) -> SiteList,
     ) -> Result<(), AdminError> {
-        let mut all = v1::SiteReply { more: true, ..Default::default() };
-        while all.more {
-            let offset =
-                all.sites.len() + all.forums.len() + all.inbox.len() + all.bans.len() + all.log.len();
-            let page = self.ask_site(site, "", action(ListPage { offset: offset as u32 })).await?;
-            all.sites.extend(page.sites);
-            all.forums.extend(page.forums);
-            all.inbox.extend(page.inbox);
-            all.bans.extend(page.bans);
-            all.log.extend(page.log);
-            all.more = page.more;
-        }
+        let all = self.admin.site_list(site, "", action).await?;
         self.print(&view(all))
     }
 

@@ -55,6 +55,7 @@ fn change_of(set: SetSite) -> v1::Settings {
         logo: set.logo,
         time_zone: set.time_zone,
         hours: set.hours.map(list),
+        closed_dates: set.closed_dates.map(list),
         saved_replies: set.saved_replies,
     }
 }

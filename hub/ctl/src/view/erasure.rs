@@ -64,7 +64,7 @@ impl View for ErasedView {
         } else {
             ""
         };
-        match (self.dry_run, self.pending) {
+        let text = match (self.dry_run, self.pending) {
             (true, _) => format!("Would erase {}.\n", self.summary()),
             (false, true) => {
                 let why = if self.pending_reason.is_empty() {
@@ -78,7 +78,13 @@ impl View for ErasedView {
                 )
             }
             (false, false) => format!("Erased {}.\n{BYTES}\n{cached}", self.summary()),
+        };
+        let others =
+            Vec::from_iter(self.report.other_user_ids.iter().map(|user| format!("u{user}"))).join(", ");
+        if others.is_empty() {
+            return text;
         }
+        format!("{text}These visitors have left the same address, and need an erasure each: {others}.\n")
     }
 }
 

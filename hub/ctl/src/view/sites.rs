@@ -145,6 +145,7 @@ fn site_lines<'a>(site: &'a v1::SiteInfo, all_settings: Option<&v1::Settings>) -
 
 fn further_lines(settings: &v1::Settings) -> Vec<(&'static str, String)> {
     let hours = settings.hours.as_ref().map(|hours| hours.values.join(", "));
+    let closed_dates = settings.closed_dates.as_ref().map(|dates| dates.values.join("; "));
     let shortcuts = Vec::from_iter(settings.saved_replies.iter().map(|reply| format!("/{}", reply.shortcut)));
     vec![
         ("mail", settings.mail().to_string()),
@@ -157,6 +158,7 @@ fn further_lines(settings: &v1::Settings) -> Vec<(&'static str, String)> {
         ("logo", if settings.logo().is_empty() { "" } else { "an image" }.to_owned()),
         ("time-zone", settings.time_zone().to_owned()),
         ("hours", hours.unwrap_or_default()),
+        ("closed", closed_dates.unwrap_or_default()),
         (
             "new-forums",
             if settings.only_team_opens_forums() { "only the team" } else { "visitors too" }.to_owned(),

@@ -23,7 +23,7 @@ impl Arguments {
             json => serde_json::from_slice(json)
                 .map_err(|error| invalid(format!("the body must be a JSON object: {error}")))?,
         });
-        tidy(&mut arguments.0, SCHEMA.request_fields(operation.rpc));
+        tidy(&mut arguments.0, operation.fields());
         for (name, value) in &found.fields {
             arguments.add(operation, name, percent_decode_str(value).collect())?;
         }
@@ -68,10 +68,7 @@ impl Arguments {
 
     /// Adds a field that came as text.
     fn add(&mut self, operation: &Operation, name: &str, text: Vec<u8>) -> Result<(), Status> {
-        let field = SCHEMA
-            .request_fields(operation.rpc)
-            .iter()
-            .find(|field| field.name == name && !operation.is_implied(name));
+        let field = operation.fields().iter().find(|field| field.name == name && !operation.is_implied(name));
         let field = field.ok_or_else(|| invalid(format!("`{name}` is no parameter of this route")))?;
         let value = value_of(field, text)?;
         match self.0.get_mut(name) {

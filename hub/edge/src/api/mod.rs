@@ -9,6 +9,7 @@ mod operations;
 mod problem;
 mod schema;
 mod stated_user;
+mod upload;
 
 use bytes::Bytes;
 use http::{
@@ -29,7 +30,6 @@ use loop_proto::{
     },
 };
 use serde::{Serialize, de::DeserializeOwned};
-use serde_json::json;
 use tonic::{Code, Extensions, Request, Response, Status, metadata::MetadataMap};
 
 use self::{
@@ -40,13 +40,12 @@ use self::{
 use crate::{
     answer::{self, Answer},
     body::{Bodies, Form, waits_for_continue},
-    forms,
-    gateway::{CallError, UploadError},
+    gateway::CallError,
     programs::{ForumRpc, Way, status},
     readiness, route,
     shim::{self, Head, Rules},
     slots::{Slots, Wanted},
-    uploads::{self, Uploads},
+    uploads::Uploads,
     watching,
 };
 
@@ -165,8 +164,8 @@ impl Api<'_> {
         parts: &Parts,
         unread: &mut Option<Incoming>,
     ) -> Result<Answer, Status> {
-        if operation.action == Action::UploadImage {
-            return self.upload(request, parts, unread).await;
+        if operation.is_upload() {
+            return Box::pin(self.upload(operation.action, request, parts, unread)).await;
         }
         let wanted = if operation.method == Method::GET { Wanted::Look } else { Wanted::Change };
         let _slot = self.slots.take(wanted).ok_or_else(|| status::unserved(&CallError::Overloaded))?;
@@ -213,38 +212,8 @@ impl Api<'_> {
             Action::GetSettings => ok(&rpc.get_settings(request.typed()?).await?),
             Action::UpdateSettings => ok(&rpc.update_settings(request.typed()?).await?),
             Action::GetAppearance => ok(&rpc.get_appearance(request.typed()?).await?),
-            Action::UploadImage => unreachable!("`run` answers it"),
+            Action::UploadImage | Action::UploadDocument => unreachable!("`run` answers it"),
         })
-    }
-
-    async fn upload(
-        &self,
-        request: Untyped,
-        parts: &Parts,
-        unread: &mut Option<Incoming>,
-    ) -> Result<Answer, Status> {
-        let Way { base_url, from, .. } = request.way.clone();
-        let caller = self.rpc.writer(&request.typed::<v1::NoArguments>()?).await?;
-        self.uploads.check_pace(from).map_err(|error| status::unserved(&error))?;
-        let body = unread.take().expect("nothing has read the body");
-        let sent = self.uploads.read(body, parts, from).await.map_err(problem::of_body)?;
-        // curl calls any body a form in pairs, so only one in parts counts as a form.
-        let image = match forms::Kind::of(&parts.headers) {
-            forms::Kind::Parts(_) => uploads::picture_in(&parts.headers, sent.bytes.clone())
-                .await
-                .ok_or_else(|| Status::invalid_argument("the form has no file: send the image as `file`"))?,
-            _ => sent.bytes.clone(),
-        };
-        match self.uploads.store(image, &caller.session_key(), caller.key, from).await {
-            Ok(path) => Ok(answer::json(
-                StatusCode::CREATED,
-                json!({ "url": format!("{base_url}{path}") }).to_string(),
-            )),
-            Err(UploadError::Refused(why)) => Err(Status::invalid_argument(why)),
-            // Clients get the same reason and the same wait as for a post without room.
-            Err(error) if error == UploadError::NO_ROOM => Err(status::unserved(&CallError::DiskFull)),
-            Err(UploadError::Unserved(error)) => Err(status::unserved(&error)),
-        }
     }
 }
 

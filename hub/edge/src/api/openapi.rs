@@ -97,13 +97,15 @@ fn headers(operation: &Operation) -> Vec<Value> {
         Action::ManageSite => {
             vec![header("Idempotency-Key", "A change that comes again within 15 minutes is done once.")]
         }
-        Action::UploadImage => vec![header("Idempotency-Key", "The same key and image get the same URL.")],
+        Action::UploadImage | Action::UploadDocument => {
+            vec![header("Idempotency-Key", "The same key and file get the same URL.")]
+        }
         Action::FollowEvents | Action::PollEvents => {
             vec![header("Last-Event-ID", "Replaces the parameter cursor.")]
         }
         _ => Vec::new(),
     };
-    let names_forum = SCHEMA.request_fields(operation.rpc).iter().any(|field| field.name == "forum");
+    let names_forum = operation.fields().iter().any(|field| field.name == "forum");
     if names_forum && !matches!(operation.action, Action::ManageSite | Action::LogIn) {
         headers
             .push(header("loop-site", "A site's id. The call is refused unless its forum is in that site."));
@@ -136,8 +138,7 @@ struct Schemas(BTreeMap<String, Value>);
 
 impl Schemas {
     fn operation(&mut self, operation: &Operation) -> Value {
-        let fields =
-            SCHEMA.request_fields(operation.rpc).iter().filter(|field| !operation.is_implied(&field.name));
+        let fields = operation.fields().iter().filter(|field| !operation.is_implied(&field.name));
         // A path names a message, and the forum belongs to that name.
         let is_in_url = |field: &&Field| {
             !operation.has_json_body()
@@ -152,13 +153,14 @@ impl Schemas {
             "operationId": format!("{:?}", operation.action),
             "description": match operation.action {
                 Action::UploadImage => "Stores an image. A message shows it if its text has the URL.",
+                Action::UploadDocument => "Stores a PDF file for a support desk. A message offers it if its text has the URL.",
                 Action::ManageSite => "Does one action in a site or a forum, as the caller's role there allows.",
                 _ => operation.rpc.map_or("", |rpc| SCHEMA.rpcs[rpc].comment.as_str()),
             },
             "parameters": parameters,
             "responses": self.responses(operation),
         });
-        if operation.action == Action::UploadImage {
+        if operation.is_upload() {
             let bytes = json!({ "type": "string", "format": "binary" });
             let form = json!({ "type": "object", "properties": { "file": bytes }, "required": ["file"] });
             let content = json!({ "application/octet-stream": { "schema": bytes }, "multipart/form-data": { "schema": form } });
@@ -197,7 +199,9 @@ impl Schemas {
             Action::SendMessage => {
                 vec![("201", json("It is written.")), ("202", json("It waits for a moderator."))]
             }
-            Action::OpenSession | Action::UploadImage => vec![("201", json("It is made."))],
+            Action::OpenSession | Action::UploadImage | Action::UploadDocument => {
+                vec![("201", json("It is made."))]
+            }
             Action::FollowEvents => {
                 let events =
                     "Server-sent events. The schema is that of each one's data, and its id is the cursor.";
@@ -312,15 +316,15 @@ mod tests {
     #[test]
     fn the_description_has_every_route_and_every_action_of_a_site() {
         let described = describe();
-        for Operation { method, path, required, rpc, .. } in &OPERATIONS {
+        for route @ Operation { method, path, required, .. } in &OPERATIONS {
             let operation = &described["paths"][format!("{API_ROOT}{path}")][method.as_str().to_lowercase()];
             assert!(
                 operation["description"].as_str().is_some_and(|text| text.ends_with('.')),
                 "{method} {path}"
             );
             let is_field = |name: &&str| {
-                SCHEMA
-                    .request_fields(*rpc)
+                route
+                    .fields()
                     .iter()
                     .any(|field| field.oneof.as_ref().unwrap_or(&field.name) == name)
             };

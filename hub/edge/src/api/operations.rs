@@ -2,7 +2,7 @@
 
 use http::Method;
 
-use super::schema::SCHEMA;
+use super::schema::{Field, SCHEMA};
 use crate::route::below_api_root;
 
 /// What a route does. Its name is the operation's id.
@@ -26,6 +26,7 @@ pub enum Action {
     FollowEvents,
     PollEvents,
     UploadImage,
+    UploadDocument,
     ManageSite,
     GetSettings,
     UpdateSettings,
@@ -55,7 +56,7 @@ const fn operation(
 }
 
 #[rustfmt::skip]
-pub static OPERATIONS: [Operation; 22] = [
+pub static OPERATIONS: [Operation; 23] = [
     operation(Action::SendMessage,    Method::POST,   "/messages",                        "SendMessage",    &["forum", "text"]),
     operation(Action::ListMessages,   Method::GET,    "/messages",                        "ListMessages",   &["forum"]),
     operation(Action::GetMessage,     Method::GET,    "/messages/{id}",                   "GetMessage",     &["forum"]),
@@ -78,9 +79,15 @@ pub static OPERATIONS: [Operation; 22] = [
     operation(Action::UpdateSettings, Method::PATCH,  "/settings",                        "UpdateSettings", &["site", "settings"]),
     operation(Action::GetAppearance,  Method::GET,    "/appearance",                      "GetAppearance",  &["site"]),
     Operation { action: Action::UploadImage, method: Method::POST, path: "/images", rpc: None, required: &[] },
+    Operation { action: Action::UploadDocument, method: Method::POST, path: "/documents", rpc: None, required: &["forum"] },
 ];
 
 impl Operation {
+    /// Whether its body is a file.
+    pub const fn is_upload(&self) -> bool {
+        self.rpc.is_none()
+    }
+
     /// Whether its fields come in the body. Otherwise they come in the query.
     pub fn has_json_body(&self) -> bool {
         self.rpc.is_some() && matches!(self.method, Method::POST | Method::PATCH)
@@ -88,7 +95,16 @@ impl Operation {
 
     /// The name of its request's message; empty if it has none.
     pub fn request(&self) -> &'static str {
-        self.rpc.map_or("", |rpc| &SCHEMA.rpcs[rpc].request)
+        match self.rpc {
+            Some(rpc) => &SCHEMA.rpcs[rpc].request,
+            None if self.action == Action::UploadDocument => "DocumentUpload",
+            None => "",
+        }
+    }
+
+    /// The fields of that message.
+    pub fn fields(&self) -> &'static [Field] {
+        SCHEMA.messages.get(self.request()).map_or(&[], |message| &message.fields)
     }
 
     /// Whether its path has this field.

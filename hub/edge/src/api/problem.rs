@@ -32,10 +32,7 @@ pub const STATUSES: [(StatusCode, &str); 13] = [
     ),
     (StatusCode::NOT_FOUND, "What it names does not exist for the caller: NOT_FOUND."),
     (StatusCode::REQUEST_TIMEOUT, "The body did not arrive in time: TOO_SLOW."),
-    (
-        StatusCode::CONFLICT,
-        "It cannot be done as things are: FAILED_PRECONDITION, NO_STAFF, NO_VISITOR, VISITOR_READS.",
-    ),
+    (StatusCode::CONFLICT, "It cannot be done as things are: FAILED_PRECONDITION, NO_STAFF, NO_VISITOR."),
     (StatusCode::PAYLOAD_TOO_LARGE, "The body or a field is above its limit: TOO_LONG."),
     (StatusCode::URI_TOO_LONG, "The URL is above its limit: URL_TOO_LONG."),
     (StatusCode::UNPROCESSABLE_ENTITY, "The idempotency key is that of another request: KEY_REUSED."),

@@ -69,11 +69,6 @@ pub static SCHEMA: LazyLock<Schema> = LazyLock::new(|| {
 });
 
 impl Schema {
-    /// The fields of a method's request; none without a method.
-    pub fn request_fields(&self, rpc: Option<&str>) -> &[Field] {
-        rpc.map_or(&[], |rpc| &self.messages[&self.rpcs[rpc].request].fields)
-    }
-
     fn read(&mut self, file: &FileDescriptorProto) {
         for (at, message) in (0..).zip(&file.message_type) {
             let fields = (0..).zip(&message.field).map(|(member, field)| {

@@ -22,8 +22,8 @@ use loop_atomjump::{Answer, options};
 use loop_hub_edge::{
     Environment, HttpConfig, Mounts,
     gateway::{
-        self, AccountAction, AccountReply, AccountRequest, Asker, CallError, Change, Downloaded, Files,
-        FollowedLink, Forums, Gateway, Hosting, Identified, Invitation, InvitationCode, LinkOutcome,
+        self, AccountAction, AccountReply, AccountRequest, Asker, Attachment, CallError, Change, Downloaded,
+        Files, FollowedLink, Forums, Gateway, Hosting, Identified, Invitation, InvitationCode, LinkOutcome,
         MessageError, Published, Query, Read, Reply, ScriptOutput, Sent, SiteCall, SiteError, SiteQuery,
         UploadError, write::Write,
     },
@@ -225,10 +225,11 @@ impl Files for Scripted {
     fn upload<'a>(
         &'a self,
         session: &'a str,
-        sent: Bytes,
+        sent: Attachment,
         _: Option<IdempotencyKey>,
         _: Duration,
     ) -> BoxFuture<'a, Result<String, UploadError>> {
+        let (Attachment::Picture(sent) | Attachment::Document { file: sent, .. }) = sent;
         let is_picture = sent.starts_with(b"JPEG");
         self.uploads.lock().push((session.to_owned(), sent));
         let delay = *self.delay.lock();

@@ -152,5 +152,11 @@ export const leavesOf = (parts) => parts.flatMap((part) => ('children' in part ?
  * @param {string} picture What stands for a picture.
  */
 export function plainText(typed, picture) {
-  return leavesOf(format(typed)).map(({ kind, text }) => (kind === 'picture' ? picture : kind === 'pre' ? `\n${text}\n` : text)).join('');
+  const shown = (/** @type {Leaf} */ part) => {
+    if (part.kind === 'link' && part.path) {
+      return part.label;
+    }
+    return part.kind === 'picture' ? picture : part.kind === 'pre' ? `\n${part.text}\n` : part.text;
+  };
+  return leavesOf(format(typed)).map(shown).join('');
 }

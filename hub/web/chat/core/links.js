@@ -1,7 +1,8 @@
 // Finds where a web address in a text ends, and what is shown for it. Hubs do the same for AtomJump's pages, in `text/links.rs`.
 
 /**
- * @typedef {{ kind: 'link', text: string, href: string, label: string }} Link `text` is what was typed.
+ * @typedef {{ kind: 'link', text: string, href: string, label: string, path?: string }} Link `text` is what was typed.
+ *   An uploaded document has its file's name as its label, and a `path` at which every hub serves it.
  * @typedef {{ kind: 'picture', text: string, href: string, src: string }} Picture
  */
 
@@ -22,12 +23,16 @@ const BEYOND = /[\s\p{Cc}\p{Bidi_Control}\p{Extended_Pictographic}<>"`\\«»…�
 /** Scripts without spaces go on right behind a host. */
 const HOST_IN_PROSE = /^(?:https?:\/\/)?[\w.-]+\.[a-z]{2,}(?=[\p{sc=Han}\p{sc=Hiragana}\p{sc=Katakana}\p{sc=Hangul}\p{sc=Thai}])/iu;
 const UPLOADED = /\/images\/im\/upl[\w-]+\.jpg$/;
+const DOCUMENT = /\/(images\/im\/upl[\d-]+\.pdf\?name=[\w%.-]+)$/;
 const YOUTUBE = /^https?:\/\/(?:www\.)?youtu\.be\/([\w-]+)/i;
 /** Of a longer address only the host is shown. */
 const LABEL_MAX = 49;
 
 /** @param {string} address */
 export const isUploaded = (address) => UPLOADED.test(address);
+
+/** @param {string} address */
+export const isDocument = (address) => DOCUMENT.test(address);
 
 /**
  * Without the brackets and marks of the sentence around it.
@@ -67,6 +72,10 @@ export function linkAt(rest) {
   const video = YOUTUBE.exec(href)?.[1];
   if (video) {
     return { kind: 'picture', text, href, src: `https://img.youtube.com/vi/${video}/0.jpg` };
+  }
+  const path = DOCUMENT.exec(href)?.[1];
+  if (path) {
+    return { kind: 'link', text, href, path, label: new URL(href).searchParams.get('name') ?? '' };
   }
   if (/\.jpg$/i.test(href)) {
     // An upload has a larger twin.

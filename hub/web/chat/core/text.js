@@ -1,6 +1,6 @@
 // What is typed, as it is sent and counted; and as a spreadsheet's cell.
 
-import { isUploaded, linkAt } from './links.js';
+import { isDocument, isUploaded, linkAt } from './links.js';
 
 /** A text of more lines is folded. */
 const LINES_MAX = 13;
@@ -16,13 +16,13 @@ const FORMULA = /^[\s"\p{Cc}]*[=+\-@＝＋－＠]/u;
 export const compose = (typed, pictures) => [typed.replace(/^\s*\n/, '').trimEnd(), ...pictures].filter(Boolean).join(' ');
 
 /**
- * What was typed to get a message, and the uploaded pictures that it ends with.
+ * What was typed to get a message, and the uploaded files that it ends with.
  * @param {string} whole
  */
 export function decompose(whole) {
   const pictures = [];
   let text = whole;
-  for (let last; (last = text.trimEnd().split(/\s/).pop()) && isUploaded(last) && linkAt(last)?.text === last;) {
+  for (let last; (last = text.trimEnd().split(/\s/).pop()) && (isUploaded(last) || isDocument(last)) && linkAt(last)?.text === last;) {
     pictures.unshift(last);
     text = text.trimEnd().slice(0, -last.length).trimEnd();
   }

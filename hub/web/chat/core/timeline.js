@@ -14,6 +14,7 @@ import { personOf } from './people.js';
  * @property {boolean} [private]
  * @property {import('./people.js').Author} [recipient]
  * @property {boolean} [to_staff]
+ * @property {boolean} [note]
  * @property {number} [reply_to]
  * @property {boolean} [edited]
  * @property {{ emoji: string, user_ids: number[] }[]} [reactions]
@@ -48,6 +49,7 @@ export function messageOf(sent) {
     isPrivate: sent.private === true,
     recipient: sent.recipient && personOf(sent.recipient),
     isToStaff: sent.to_staff === true,
+    isNote: sent.note === true,
     isEdited: sent.edited === true,
     replyTo: sent.reply_to ?? 0,
     reactions: (sent.reactions ?? []).map(({ emoji, user_ids: users }) => ({ emoji, users })),
@@ -63,7 +65,7 @@ export function messageOf(sent) {
 export function continues(message, before) {
   return before?.author.user === message.author.user && before.author.shown === message.author.shown
     && before.isPrivate === message.isPrivate && before.recipient?.user === message.recipient?.user
-    && message.at - before.at < GROUP_SECONDS && !message.replyTo;
+    && message.at - before.at < GROUP_SECONDS && !message.replyTo && !message.isNote;
 }
 
 export class Timeline {

@@ -131,6 +131,9 @@ export const site = {
   /** Whether all that the visitor writes here goes to the team, and to nobody else. */
   isAtDesk: () => Boolean(site.status.desk) && !site.isStaff(),
 
+  /** Whether one of a desk's team is in a visitor's conversation, where a message to the team is a note. */
+  takesNotes: () => site.isStaff() && Boolean(site.status.desk?.forum.includes('/~')),
+
   /** The site's page for its team. */
   managePage: () => `${window.location.pathname.replace(/(\/api)?\/[^/]*$/, '')}/sites#${site.status.site}`,
 

@@ -1,16 +1,19 @@
-// The pictures of the message that is being written. Each is uploaded at once, and again until a hub takes it; the message names its address.
+// The pictures and documents of the message that is being written. Each is uploaded at once, and again until a hub takes it; the message names its address.
 
 import { inspect, scaleOf, TAKEN } from '../core/image.js';
+import { linkAt } from '../core/links.js';
 import { isRetryable, nextPause } from '../core/retry.js';
 import { Signal } from '../core/signal.js';
-import { answerOf, session, uploadRefusalOf } from '../state/api.js';
+import { answerOf, apiUrl, session, uploadRefusalOf } from '../state/api.js';
 import { connection } from '../state/connection.js';
 import { later, lifetime, withinRun } from '../state/lifetime.js';
 import { onThisHub, text } from '../state/page.js';
 import { person } from '../state/person.js';
-import { button, byId, h, icon } from './dom.js';
+import { site } from '../state/site.js';
+import { button, byId, h, icon, isolated } from './dom.js';
+import { documentLink } from './parts.js';
 
-/** @typedef {{ item: HTMLElement, url: string, chosen?: File, file?: Blob, request?: XMLHttpRequest, pauseMs: number, timer: number }} Upload */
+/** @typedef {{ item: HTMLElement, url: string, chosen?: File, file?: Blob, route?: string, request?: XMLHttpRequest, pauseMs: number, timer: number }} Upload */
 
 const PICTURES_MAX = 2;
 const WIDTH_MAX = 2560;
@@ -62,7 +65,10 @@ function begin(url) {
 }
 
 /** @param {Upload} upload */
-const showPreview = (upload) => show(upload, h('img', { src: onThisHub(upload.url).href, alt: text('picture') }));
+function showPreview(upload) {
+  const part = linkAt(upload.url);
+  show(upload, part?.kind === 'link' ? documentLink(part) : h('img', { src: onThisHub(upload.url).href, alt: text('picture') }));
+}
 
 /**
  * @param {Upload} upload
@@ -140,9 +146,19 @@ function send(upload) {
       fail(upload, uploadRefusalOf(answer));
     }
   };
-  request.open('POST', 'api/v1/images');
+  request.open('POST', upload.route ?? 'api/v1/images');
   request.setRequestHeader('loop-session', session());
   request.send(upload.file);
+}
+
+/**
+ * Returns why a file is not taken, and what can be sent instead.
+ * @param {File} file
+ * @param {string} start These are its first bytes.
+ */
+function adviceFor(file, start) {
+  const accepted = site.status.desk ? 'not-a-file' : 'not-a-picture';
+  return text(/ftyp(hei[cx]|mif1)/.test(start) ? 'heic-photo' : accepted, isolated(file.name));
 }
 
 /** @param {File} file */
@@ -152,18 +168,25 @@ async function add(file) {
   const progress = h('progress', { max: 1 });
   progress.setAttribute('aria-label', text('uploading'));
   show(upload, progress);
+  const start = await withinRun(file.slice(0, 32).text()).catch(() => '');
+  if (site.status.desk && start.includes('%PDF-') && file.size <= BYTES_MAX) {
+    Object.assign(upload, { file, route: apiUrl('documents', { name: file.name }) });
+    send(upload);
+    return;
+  }
+
   // A large file of another kind is not even read.
   const source = file.type.startsWith('image/') || file.size < BYTES_MAX ? await dataUrl(file) : '';
   const image = await withinRun(load(source));
   if (!image) {
-    fail(upload, text('not-a-picture', file.name));
+    fail(upload, adviceFor(file, start));
     return;
   }
   const { isAnimated, hasProfile } = inspect(atob(source.slice(source.indexOf(',') + 1)));
   const fits = file.size <= BYTES_MAX && scaleOf({ width: image.naturalWidth, height: image.naturalHeight }, WIDTH_MAX) === 1;
   upload.file = TAKEN.includes(file.type) && fits && !hasProfile ? file : await toJpeg(image, WIDTH_MAX, 0.92).catch(() => null) ?? undefined;
   if (!upload.file || upload.file.size > BYTES_MAX) {
-    fail(upload, upload.file ? text('picture-too-large') : text('not-a-picture', file.name));
+    fail(upload, upload.file ? text('picture-too-large') : adviceFor(file, start));
   } else if (uploads.includes(upload)) {
     if (isAnimated) {
       attachments.noted.emit(text('picture-still'));

@@ -93,23 +93,39 @@ function changed() {
   timer = later(rested, RESTED_MS);
 }
 
+/**
+ * @param {HTMLElement} control
+ * @param {string} label
+ */
+const setLabel = (control, label) => Object.assign(control, { title: label, ariaLabel: label });
+
 function showVolunteers() {
   byId('volunteers').hidden = !((whisperTo || site.isAtDesk()) && site.status.volunteers_can_read);
   byId('volunteers-text').textContent = text('volunteers-read');
 }
 
+/** Shows who will read the message, and the button that changes this. */
+function showAudience() {
+  const takesNotes = site.takesNotes();
+  const isNote = takesNotes && Boolean(editing ? timeline.byId.get(editing.message.id)?.isNote : whisperTo);
+  const reachesOwners = !site.status.desk && !inbox.conversation && (page.hasOwners || (site.status.site && !site.isStaff()));
+  body.classList.toggle('whispering', isNote || Boolean(whisperTo));
+  entry.placeholder = text(isNote ? 'write-note' : 'write');
+  byId('whisper-text').textContent = isNote ? text('note') : whisperTo ? text('private-to', whisperTo.name) : '';
+  byId('whisper-banner').hidden = !whisperTo;
+  setLabel(byId('whisper-cancel'), text(takesNotes ? 'write-answer' : 'go-public'));
+  byId('to-owners').textContent = text(takesNotes ? 'write-note' : 'only-to-owners');
+  byId('audience').hidden = Boolean(whisperTo || replyTo || editing) || !(takesNotes || reachesOwners);
+}
+
 function showContext() {
   const answered = replyTo?.name.replace(/^Anon(?= \d)/, text('nobody'));
   field('whisper_to').value = whisperTo?.address ?? '';
-  byId('whisper-text').textContent = whisperTo ? text('private-to', whisperTo.name) : '';
-  byId('whisper-banner').hidden = !whisperTo;
+  showAudience();
   showVolunteers();
-  byId('audience').hidden = Boolean(whisperTo || replyTo || editing || site.status.desk || inbox.conversation) || !(page.hasOwners || (site.status.site && !site.isStaff()));
   byId('context').hidden = !(replyTo || editing);
   byId('context-text').textContent = editing ? text('editing') : `${text('replying-to', isolated(answered))}: ${isolated(replyTo?.excerpt)}`;
-  body.classList.toggle('whispering', Boolean(whisperTo));
-  send.title = text(editing ? 'save' : whisperTo ? 'send-privately' : 'send');
-  send.setAttribute('aria-label', send.title);
+  setLabel(send, text(editing ? 'save' : whisperTo ? 'send-privately' : 'send'));
   offerColleague(whisperTo);
   changed();
 }
@@ -215,8 +231,9 @@ export const composer = {
       cancel();
     }
     typing.pause();
-    // At a desk and in an inbox, all of the team read every message.
-    const next = site.isAtDesk() || inbox.conversation ? null : recipient;
+    // At a desk and in an inbox, all of the team read every message. Only a note is kept from the visitor.
+    const isNote = site.takesNotes() && recipient?.address === owners.address;
+    const next = !isNote && (site.isAtDesk() || site.takesNotes() || inbox.conversation) ? null : recipient;
     if (next?.address !== whisperTo?.address) {
       changeRecipient(next);
     }
@@ -230,7 +247,7 @@ export const composer = {
   reply(message) {
     const { author } = message;
     // The answer to a private message is private. In a conversation, it goes to the whole team.
-    const isTeams = site.status.has_conversation && (author.isBot || site.roleOf(author.user));
+    const isTeams = message.isNote || (site.status.has_conversation && (author.isBot || site.roleOf(author.user)));
     composer.whisper(message.isPrivate ? (isTeams ? owners : recipientOf(author)) : (editing?.draft ?? { whisperTo }).whisperTo);
     replyTo = { id: message.id, name: handleOf(author), excerpt: excerptOf(message), isPrivate: message.isPrivate };
     showContext();
@@ -356,6 +373,8 @@ site.changed.on(() => {
   showVolunteers();
   if (audience !== `${site.status.site} ${site.status.role}`) {
     audience = `${site.status.site} ${site.status.role}`;
+    chooser.accept = site.status.desk ? 'image/*,application/pdf' : 'image/*';
+    setLabel(byId('picture-add'), text(site.status.desk ? 'add-file' : 'add-picture'));
     showContext();
   }
 });

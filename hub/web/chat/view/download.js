@@ -13,7 +13,7 @@ const PAGE = 500;
 function lineOf(message) {
   const { id, at, author, isPrivate } = message;
   const time = new Date(Math.min(1000 * at, 2e14)).toISOString().replace('.000', '');
-  return csvLine(message.text, [nameOf(author), recipientName(message) ?? '', isPrivate ? text('private') : '', time, String(id)]);
+  return csvLine(message.text, [nameOf(author), recipientName(message) ?? '', isPrivate ? text(message.isNote ? 'note' : 'private') : '', time, String(id)]);
 }
 
 /** Resolves with what to tell the visitor, and whether that is an error. */

@@ -38,6 +38,14 @@ export const recipientName = ({ recipient, isToStaff }) => (isToStaff ? text('ow
 /** @param {string} [name] This is the recipient's name, if it is known. */
 export const privateLabel = (name) => h('span', { className: 'private' }, icon('lock'), name ? text('private-to', isolated(name)) : text('private'));
 
+export const noteLabel = () => h('span', { className: 'private' }, icon('lock'), text('note'));
+
+/**
+ * Returns the label that says who reads a private message.
+ * @param {import('../core/timeline.js').Message} message
+ */
+export const audienceLabel = (message) => (message.isNote ? noteLabel() : privateLabel(recipientName(message)));
+
 /**
  * @param {string} href
  * @param {(image: HTMLImageElement) => void} load

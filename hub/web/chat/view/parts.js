@@ -30,6 +30,12 @@ export function avatar(person) {
 export const link = (href, content) => h('a', { href, target: '_blank', rel: 'noopener noreferrer' }, content);
 
 /**
+ * The link leads to this hub whichever host was written, so no stranger's file can look like an upload.
+ * @param {import('../core/links.js').Link} part
+ */
+export const documentLink = ({ path = '', label }) => Object.assign(link(path, h('bdi', {}, label)), { className: 'document' });
+
+/**
  * @param {Part[]} parts
  * @param {AddressRenderer} renderAddress
  */
@@ -40,8 +46,9 @@ export function renderParts(parts, renderAddress) {
       case 'text':
         return [part.text];
       case 'picture':
-      case 'link':
         return renderAddress(part);
+      case 'link':
+        return part.path ? [documentLink(part)] : renderAddress(part);
       case 'mention':
         return [h('bdi', { className: 'mention' }, part.text)];
       default:

@@ -5,8 +5,9 @@ import { account } from '../state/account.js';
 import { feed, timeline } from '../state/feed.js';
 import { outbox } from '../state/outbox.js';
 import { text } from '../state/page.js';
+import { site } from '../state/site.js';
 import { button, byId, h } from './dom.js';
-import { nameOf, privateLabel, renderWords } from './message.js';
+import { nameOf, noteLabel, privateLabel, renderWords } from './message.js';
 import { avatar } from './parts.js';
 
 /** @typedef {import('../core/retry.js').Pending} Pending */
@@ -42,7 +43,8 @@ function render(message, index, all) {
   const { change } = message;
   const isPublicPost = (/** @type {Pending} */ one) => !one.isPrivate && !one.change;
   const goesOn = isPublicPost(message) && (index ? isPublicPost(all[index - 1]) : last && !last.isPrivate && account.wrote(last));
-  const by = h('div', { className: 'by' }, h('b', {}, change ? titleOf(change, text) : nameOf(account.self())), ...(message.isPrivate ? [privateLabel(message.recipient)] : []));
+  const label = site.takesNotes() ? noteLabel() : privateLabel(message.recipient);
+  const by = h('div', { className: 'by' }, h('b', {}, change ? titleOf(change, text) : nameOf(account.self())), ...(message.isPrivate ? [label] : []));
   const className = `message mine${message.isPrivate ? ' whisper' : ''}${goesOn ? ' goes-on' : ''}`;
   return h('li', { className }, avatar(account.self()), by, renderWords({ text: message.words, mentions: [] }), renderState(message));
 }

@@ -6,7 +6,7 @@ import { account } from '../state/account.js';
 import { inbox } from '../state/inbox.js';
 import { page, text } from '../state/page.js';
 import { h } from './dom.js';
-import { badgeOf, nameOf, privateLabel, recipientName, renderWords } from './message.js';
+import { audienceLabel, badgeOf, nameOf, renderWords } from './message.js';
 import { avatar, renderTime } from './parts.js';
 
 /**
@@ -48,14 +48,14 @@ export function unfold(item, isOpen) {
 /** @param {Message} message */
 export function renderRow(message) {
   const { author } = message;
-  // In an inbox every message is private, so none is marked.
-  const isPrivate = message.isPrivate && !inbox.conversation;
+  // In the inbox of a public chat every message is private, so none is marked.
+  const isPrivate = message.isPrivate && !inbox.isPrivate;
   const name = nameOf(author);
   const className = /^[ -ÿ]{0,16}$/.test(name) ? 'author' : 'author long';
   // Only a user can be written to.
   const isRecipient = author.user && !inbox.conversation;
   const signature = isRecipient ? h('button', { type: 'button', className, title: text('write-privately', name) }, name) : h('b', { className }, name);
-  const by = h('div', { className: 'by' }, signature, ...(isPrivate ? [privateLabel(recipientName(message))] : []), renderTime(message.at, clock));
+  const by = h('div', { className: 'by' }, signature, ...(isPrivate ? [audienceLabel(message)] : []), renderTime(message.at, clock));
   const item = h('li', { className: isPrivate ? 'message whisper' : 'message', tabIndex: -1 }, avatar(author), by);
   item.dataset.id = String(message.id);
   if (message.replyTo) {

@@ -6,7 +6,7 @@ import { feed } from '../state/feed.js';
 import { page, text } from '../state/page.js';
 import { button, byId, dialogById, h, icon, inputById, say } from './dom.js';
 import { media } from './media.js';
-import { badgeOf, nameOf, privateLabel, recipientName, renderWords } from './message.js';
+import { audienceLabel, badgeOf, nameOf, renderWords } from './message.js';
 import { avatar, renderTime } from './parts.js';
 import { deleted, labelModeration, moderate } from './moderation.js';
 import { flash, goTo, loadUpTo } from './reading.js';
@@ -30,7 +30,7 @@ function render(message) {
   const { author, isPrivate, at } = message;
   const control = button('icon moderate', () => moderate(message), icon('shield'));
   labelModeration(control, message);
-  const by = h('div', { className: 'by' }, h('b', {}, nameOf(author)), ...badgeOf(author), ...(isPrivate ? [privateLabel(recipientName(message))] : []), renderTime(at, dates), control);
+  const by = h('div', { className: 'by' }, h('b', {}, nameOf(author)), ...badgeOf(author), ...(isPrivate ? [audienceLabel(message)] : []), renderTime(at, dates), control);
   const item = h('li', { className: isPrivate ? 'message whisper' : 'message' }, avatar(author), by, renderWords(message));
   item.dataset.id = String(message.id);
   // The whole result takes a press, and its time is the button for the keyboard.

@@ -69,7 +69,7 @@ function awayNotice() {
 function drawDesk() {
   const { desk } = site.status;
   const [greeting, away] = [byId('greeting'), byId('away')];
-  const isTeams = Boolean(desk) && site.isStaff() && !desk?.forum.includes('/~');
+  const isTeams = Boolean(desk) && site.isStaff() && !site.takesNotes();
   body.classList.toggle('desk', Boolean(desk));
   body.classList.toggle('away', site.isAtDesk() && Boolean(desk?.away));
   greeting.hidden = !site.isAtDesk() && !isTeams;

@@ -187,5 +187,5 @@ test('an uploaded picture is loaded from the hub of the page, and from nowhere e
 
 test('a picture that is given up is not said to wait', () => {
   const refusals = [{ status: 502, sentence: '' }, { status: 503, sentence: 'No peer.', reason: 'NO_PEER' }, { status: 413, sentence: 'Too large.' }];
-  assert.deepEqual(refusals.map(uploadRefusalOf), ['A picture was not sent. Add it again.', 'A picture was not sent. Add it again.', 'Too large.']);
+  assert.deepEqual(refusals.map(uploadRefusalOf), ['A file was not sent. Add it again.', 'A file was not sent. Add it again.', 'Too large.']);
 });

@@ -137,7 +137,7 @@ pub fn viewer<'a, V: ReadView>(ip: &'a str, session: Session<'_>, view: &V) -> O
     let user = session.user();
     let is_subscriber = user.is_some_and(|user| view.is_subscriber(user));
     let group = forum.group_user_id.filter(|_| is_subscriber);
-    Some(Viewer { user, ip, group, guests: session.guests() })
+    Some(Viewer { user, ip, group, guests: session.guests(), reads_notes: session.reads_notes() })
 }
 
 /// Writes `"res":[]`, and gives the list that belongs between the brackets with its place; none where the session may not read the forum.

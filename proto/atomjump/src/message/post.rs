@@ -17,6 +17,8 @@ use crate::{
 const STAFF: &str = "0.0.0.0";
 /// Marks a row to a site's owner as one for the whole team. No session has this address either.
 const TEAM: &str = "0.0.0.1";
+/// Marks a row as a note. It names no user, so code that knows no notes shows it only to its author.
+const NOTE: &str = "0.0.0.2";
 
 /// Whom a post is for.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -49,6 +51,8 @@ pub enum Addressing {
     Team(u32),
     /// The row names nobody, because its whole forum is one private conversation at a support desk.
     WholeForum,
+    /// The row is a *note*: a desk's team has written it for itself, in a visitor's forum.
+    Note,
 }
 
 /// A message that is to be written, or a notice that one is being typed.
@@ -135,6 +139,7 @@ impl Post {
         let (to, site) = match (&self.addressing, self.recipient) {
             (Addressing::Verbatim { to, site }, _) => (to.clone(), site.as_str()),
             (Addressing::Team(user), _) => (format!("{TEAM}:{user}"), ""),
+            (Addressing::Note, _) => (NOTE.to_owned(), ""),
             (Addressing::WholeForum, _) | (_, Recipient::Everybody) => (String::new(), ""),
             (_, Recipient::Staff) => (STAFF.to_owned(), STAFF),
             (_, Recipient::User(user)) => (format!(":{user}"), ""),
@@ -213,4 +218,9 @@ pub fn user_in(whisper_to: &str) -> Option<u32> {
 /// Whether a row was written on behalf of a site's team or to it, so that its conversation can be derived again.
 pub fn is_to_team(row: &v1::MessageStored) -> bool {
     row.whisper_to_address == TEAM
+}
+
+/// Returns whether a row is a [note](Addressing::Note).
+pub fn is_note(row: &v1::MessageStored) -> bool {
+    row.whisper_to_address == NOTE && row.whisper_to_id.unwrap_or(0) == 0
 }

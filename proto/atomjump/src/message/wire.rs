@@ -22,6 +22,7 @@ impl Message<'_> {
             reactions: self.reactions.clone(),
             mentions: people.mentioned_in(self.text).cloned().collect(),
             images: Vec::new(),
+            note: None,
         }
     }
 

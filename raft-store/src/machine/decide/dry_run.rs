@@ -130,7 +130,13 @@ impl HubState {
             holders: Vec::new(),
             plain_hash: None,
         };
-        let command = StoreUpload { session: new_session(), number: 0, small: file.clone(), large: file };
+        let command = StoreUpload {
+            session: new_session(),
+            number: 0,
+            is_document: false,
+            small: file.clone(),
+            large: file,
+        };
         uploads::store(self, command)
             .map(drop)
             .map_err(|rejection| self.limit_of(&rejection, Limit::Quota("images")))

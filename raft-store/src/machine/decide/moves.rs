@@ -116,7 +116,7 @@ fn new_upload(
     };
     // The merge notes the forums of the messages for which the image has no room.
     let upload = unnamed.clone().merged(Upload { messages, ..unnamed });
-    if !upload.is_fine() {
+    if !upload.is_fine(name) {
         return Err(malformed());
     }
     upload.holders().try_for_each(|peer| known_peer(state, peer).map(drop))?;

@@ -20,7 +20,7 @@ use super::{
         sessions::{self, SessionKey},
         sites::{DEVICES_MAX, Entry, Key, Kind, Value},
         state::HubState,
-        tombstones::{Tombstone, UserTombstone},
+        tombstones::{self, Tombstone, UserTombstone},
     },
     answers::message_steps,
     aside::check_room_aside,
@@ -138,7 +138,9 @@ pub(super) fn change(
                 None => continue,
             }
         }
-        changes.extend(user_tombstone(&entry));
+        changes.extend(
+            tombstones_of(&entry).into_iter().map(|one| Change::Erasure(ErasureChange::Tombstone(one))),
+        );
         changes.extend(secrets::after_retired_key(state, &entry));
         changes.push(Change::SiteEntryStored(entry));
     }
@@ -202,10 +204,22 @@ fn absorbed(state: &HubState, site: Scope, store: &[Arc<Entry>]) -> Vec<Change> 
     covered.map(|forum| Change::SiteEntryRemoved(Key::new(forum, Kind::Confinement, 0))).collect()
 }
 
-fn user_tombstone(entry: &Entry) -> Option<Change> {
-    let Value::Erasure(erasure) = &entry.value else { return None };
-    let extent = if erasure.keep_messages { UserTombstone::Account } else { UserTombstone::Everything };
-    Some(Change::Erasure(ErasureChange::Tombstone(Tombstone::User(erasure.user_id, extent))))
+/// Returns the tombstones that a job leaves of people.
+fn tombstones_of(job: &Entry) -> Vec<Tombstone> {
+    match &job.value {
+        Value::Erasure(erasure) => {
+            let extent =
+                if erasure.keep_messages { UserTombstone::Account } else { UserTombstone::Everything };
+            vec![Tombstone::User(erasure.user_id, extent)]
+        }
+        Value::Purge(purge) if purge.is_erasure => {
+            let of_user = |user: &u32| {
+                Tombstone::Message(tombstones::of_customer(job.key.scope, *user), purge.before_message_id)
+            };
+            purge.users.iter().map(of_user).collect()
+        }
+        _ => Vec::new(),
+    }
 }
 
 /// Lets the decision on a task stand if its sender is admitted, and notes what moderators need of them.
@@ -252,7 +266,8 @@ fn screen(state: &HubState, sender: &v1::Sender, task: &AppendTask, mut decision
         decision.changes.push(stored(member));
     }
     let message = state.target_of(task, Some(user_id)).1.map(MessageId::get).or(message_id);
-    if let Some(message_id) = message.filter(|_| has_outbox) {
+    // A note answers nobody, and nobody is told of it.
+    if let Some(message_id) = message.filter(|_| has_outbox && !sender.is_note) {
         let is_of_team = state.is_of_team(scope, session_id);
         let arrival = Arrival { site: scope, forum: key, message_id, author: user_id, is_of_team, sender };
         decision.changes.extend(arrival.changes(state));
@@ -353,7 +368,11 @@ fn resume(state: &HubState, user: u32, name: String, session: SessionKey) -> Dec
     if u64::from(user) >= state.ids().user {
         return Err(outdated());
     }
-    let mut begun = BegunSession::known(session, sessions::new(&session, user, state.newest(), state.now));
+    // A session that the user has already only gets the name.
+    let live =
+        state.live_session(&session).filter(|live| live.user_id == user && state.level >= level::RELEASE_2_0);
+    let record = live.cloned().unwrap_or_else(|| sessions::new(&session, user, state.newest(), state.now));
+    let mut begun = BegunSession::known(session, record);
     if state.level >= level::RELEASE_0_2 {
         Arc::make_mut(&mut begun.record).name = name;
     }

@@ -26,7 +26,7 @@ use super::{
 
 /// A proposal that is sent again finds its picture there: nobody else has that number.
 pub(super) fn store(state: &HubState, command: StoreUpload) -> Decided {
-    let StoreUpload { session, number, small, large } = command;
+    let StoreUpload { session, number, is_document, small, large } = command;
     for peer in small.holders.iter().chain(&large.holders) {
         known_peer(state, *peer)?;
     }
@@ -36,7 +36,7 @@ pub(super) fn store(state: &HubState, command: StoreUpload) -> Decided {
     }
     let session = BegunSession::find(state, session)?;
     let user = session.record.user_id;
-    let name = UploadName { user, number };
+    let name = UploadName { user, number, is_document };
     let answer = Kind::UploadStored(v1::UploadStored { user_id: user });
     if state.uploads.get(name, Variant::Small).is_some() {
         return Ok(Decision::unchanged(answer));

@@ -106,7 +106,7 @@ impl Sum {
         // There may be millions, so the sample begins at a name and does not count its way there.
         let number = round.wrapping_mul(0x9e37_79b9_7f4a_7c15);
         let user = u32::try_from(number % state.next_user).unwrap_or(0);
-        state.uploads.after(Some(UploadName { user, number })).take(UPLOADS).for_each(add);
+        state.uploads.after(Some(UploadName::picture(user, number))).take(UPLOADS).for_each(add);
     }
 
     /// Adds nothing while there is no entry, as on hubs that know no sites.

@@ -99,13 +99,13 @@ mod tests {
 
     #[test]
     fn where_there_is_no_room_the_oldest_goes_that_no_message_names_unless_it_has_just_come() {
-        let named = |number| UploadName { user: 1, number };
+        let named = |number| UploadName::picture(1, number);
         let mut uploads = Uploads::default();
         for number in 1..UPLOADS_MAX as u64 {
             uploads.put(named(number), upload(number, Some(178)));
         }
         assert_eq!(uploads.oldest_of_too_many(HubTime(UPLOADS_MAX as u64)), None);
-        let new = UploadName { user: 2, number: 7 };
+        let new = UploadName::picture(2, 7);
         uploads.put(new, upload(50_000, None));
         let goes_after = |ms| uploads.oldest_of_too_many(HubTime(50_000 + ms));
         assert_eq!(goes_after(UNNAMED_GRACE_MS - 1), Some(named(1)));

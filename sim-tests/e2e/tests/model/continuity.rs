@@ -117,7 +117,11 @@ impl World {
             6 => self.move_to_new_server(&drawn).await,
             7..9 => self.recover().await,
             9 if !self.sites[site].is_removed => {
-                self.owner.act(self.id(site), "", json!({"remove_site": {}})).await?;
+                let removal = match site {
+                    DESK => json!({"remove_desk": {"keep_conversations": true}}),
+                    _ => json!({"remove_site": {}}),
+                };
+                self.owner.act(self.id(site), "", removal).await?;
                 self.sites[site].is_removed = true;
                 Ok(format!("site {site} is removed"))
             }

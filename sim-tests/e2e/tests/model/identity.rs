@@ -1,11 +1,12 @@
-//! Draws the changes of identity at a desk: guests who log in or sign on, further devices and logouts, among bans and erasures.
+//! Draws the changes of identity at a desk: guests who log in or sign on, further devices and logouts, among notes, documents, bans
+//! and erasures.
 //!
 //! After each step every browser reads exactly its person's conversations, and the inbox says whose each one is.
 
 use std::collections::BTreeSet;
 
 use anyhow::{Context, Result, ensure};
-use loop_sim_tests::{installation::Installation, site::Person};
+use loop_sim_tests::{documents, installation::Installation, site::Person};
 use rand::{RngExt, SeedableRng, rngs::StdRng, seq::IndexedRandom};
 use serde_json::{Value, json};
 
@@ -13,7 +14,7 @@ use super::world::{items, text};
 use crate::{
     access::texts,
     desks::{conversations, create_desk, key_of},
-    erasure::files_with,
+    erasure::{await_deletion, files_with},
     sites::token,
 };
 
@@ -37,6 +38,9 @@ struct Talk {
     first: u64,
     holder: u64,
     texts: BTreeSet<String>,
+    notes: BTreeSet<String>,
+    /// Each has the marker in its bytes, and its path.
+    documents: Vec<(String, String)>,
 }
 
 struct World {
@@ -89,7 +93,7 @@ impl World {
         let at = self.random.random_range(0..self.browsers.len());
         let (user, talk) = (self.user(self.browsers[at].1), self.talks.choose(&mut self.random).cloned());
         let identity = self.random.random_range(0..IDENTITIES.len());
-        match (self.random.random_range(0..20), user, talk) {
+        match (self.random.random_range(0..24), user, talk) {
             (0..3, _, Some(talk)) => self.answer(&talk, format!("answer{number:04}zq")).await,
             (3..8, Some(User { identity: None, .. }), _) | (3, None, _) => self.identify(at, identity).await,
             (3..8, Some(_), _) | (8, ..) => {
@@ -104,6 +108,9 @@ impl World {
                 Ok(format!("{user_id} is unbanned"))
             }
             (11, Some(user), _) => self.erase(at, user).await,
+            (12..14, _, Some(talk)) => self.note(&talk, format!("note{number:04}zq")).await,
+            (14, _, Some(talk)) => self.send_document(&talk, format!("document{number:04}zq")).await,
+            (15, _, Some(talk)) => self.erase_for_team(&talk).await,
             _ => self.ask(at, format!("question{number:04}zq")).await,
         }
     }
@@ -135,7 +142,15 @@ impl World {
             None => {
                 let listed = conversations(&self.owner, &self.desk).await?[0].take();
                 let [name, forum] = ["id", "forum"].map(|field| text(&listed[field]).to_owned());
-                Talk { id: name, forum, first: id, holder: id, texts: BTreeSet::new() }
+                Talk {
+                    id: name,
+                    forum,
+                    first: id,
+                    holder: id,
+                    texts: BTreeSet::new(),
+                    notes: BTreeSet::new(),
+                    documents: Vec::new(),
+                }
             }
         };
         talk.texts.insert(question);
@@ -148,6 +163,27 @@ impl World {
         self.owner.call("POST messages", json!({"forum": talk.forum, "to": to, "text": answer})).await?;
         self.talks.iter_mut().find(|one| one.id == talk.id).context("no talk")?.texts.insert(answer);
         Ok(format!("{to} is answered"))
+    }
+
+    async fn note(&mut self, talk: &Talk, note: String) -> Result<String> {
+        self.owner
+            .call("POST messages", json!({"forum": talk.forum, "to_staff": true, "text": note}))
+            .await?;
+        self.talks.iter_mut().find(|one| one.id == talk.id).context("no talk")?.notes.insert(note);
+        Ok(format!("{} gets a note", talk.holder))
+    }
+
+    async fn send_document(&mut self, talk: &Talk, marker: String) -> Result<String> {
+        let path =
+            documents::upload(&self.owner, &talk.forum, "a.pdf", &documents::pdf(&marker, 200)).await?;
+        let url = format!("{}{path}", self.hub.url);
+        self.talks
+            .iter_mut()
+            .find(|one| one.id == talk.id)
+            .context("no talk")?
+            .documents
+            .push((marker, path));
+        if self.random.random() { self.note(talk, url).await } else { self.answer(talk, url).await }
     }
 
     /// A guest, or somebody who has not written, logs in or signs on.
@@ -193,12 +229,9 @@ impl World {
     }
 
     async fn erase(&mut self, at: usize, user: User) -> Result<String> {
-        let own: Vec<Talk> = self.talks.extract_if(.., |talk| talk.holder == user.id).collect();
-        let asked = own.into_iter().flat_map(|talk| talk.texts).filter(|one| one.starts_with("question"));
         let export = self.browsers[at].0.act("", "", json!({"export_data": {}})).await?.to_string();
-        let before = self.erased.len();
-        self.erased.extend(asked);
-        let theirs = &self.erased[before..];
+        let mut theirs = self.forget_talks(user);
+        theirs.retain(|one| one.starts_with("question"));
         ensure!(
             export.matches("question").count() == theirs.len()
                 && theirs.iter().all(|one| export.contains(one)),
@@ -206,9 +239,47 @@ impl World {
         );
 
         self.browsers[at].0.act("", "", json!({"erase_self": {}})).await?;
+        self.forget_user(user);
+        Ok(format!("{user:?} is erased"))
+    }
+
+    async fn erase_for_team(&mut self, talk: &Talk) -> Result<String> {
+        let user = self.user(Some(talk.holder)).context("no holder")?;
+        let id = json!({"id": talk.id});
+        let export = self.owner.act(&self.desk, "", json!({"export_customer": id})).await?.to_string();
+        let own = self.talks.iter().filter(|talk| talk.holder == user.id);
+        for Talk { texts, notes, .. } in own {
+            ensure!(texts.iter().all(|text| export.contains(text)), "{export} lacks some of {texts:?}");
+            ensure!(!notes.iter().any(|note| export.contains(note)), "{export} has some of {notes:?}");
+        }
+
+        let reply = self.owner.act(&self.desk, "", json!({"erase_customer": id})).await?;
+        await_deletion(&self.hub, &reply).await?;
+        self.forget_talks(user);
+        // An account is not the desk's to erase.
+        if !user.identity.is_some_and(|at| IDENTITIES[at].contains('@')) {
+            self.forget_user(user);
+        }
+        Ok(format!("the team erases {user:?}"))
+    }
+
+    /// Removes a user's conversations, and returns their markers.
+    fn forget_talks(&mut self, user: User) -> Vec<String> {
+        let own = self.talks.extract_if(.., |talk| talk.holder == user.id);
+        let markers = own.flat_map(|talk| {
+            talk.texts
+                .into_iter()
+                .chain(talk.notes)
+                .chain(talk.documents.into_iter().map(|(marker, _)| marker))
+        });
+        let markers: Vec<String> = markers.collect();
+        self.erased.extend(markers.clone());
+        markers
+    }
+
+    fn forget_user(&mut self, user: User) {
         self.users.retain(|other| *other != user);
         self.browsers.iter_mut().for_each(|(_, id)| *id = id.filter(|id| *id != user.id));
-        Ok(format!("{user:?} is erased"))
     }
 
     async fn compare(&self) -> Result<()> {
@@ -222,6 +293,17 @@ impl World {
                 ensure!(
                     read == expected.map(|talk| talk.texts.clone()).unwrap_or_default(),
                     "{user:?} reads {read:?} in place of {expected:?}"
+                );
+            }
+        }
+
+        for talk in &self.talks {
+            let read = BTreeSet::from_iter(texts(&self.owner, &talk.forum).await?);
+            ensure!(read == &talk.texts | &talk.notes, "the team reads {read:?} of {talk:?}");
+            for (marker, path) in &talk.documents {
+                ensure!(
+                    documents::fetch(&self.hub.url, path).await? == Some(documents::pdf(marker, 200)),
+                    "{marker}"
                 );
             }
         }

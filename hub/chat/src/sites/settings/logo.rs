@@ -62,7 +62,7 @@ pub async fn prepare(
         return Ok(Some(Logo::default()));
     }
 
-    let (name, _) = UploadName::each_in(&url).next().ok_or(NO_IMAGE)?;
+    let (name, _) = UploadName::each_in(&url).find(|(name, _)| !name.is_document).ok_or(NO_IMAGE)?;
     // Everybody sees a logo, so an owner must not make one of somebody else's private image.
     if cx.role != SiteRole::Operator && cx.user() != Some(name.user) {
         return Err(NO_IMAGE);

@@ -1,6 +1,7 @@
 //! A site's settings. `table` declares each of them, and every request that changes one goes through [`edit`].
 
 pub(super) mod checks;
+mod closed_dates;
 pub(super) mod hours;
 pub(super) mod logo;
 mod store;
@@ -41,12 +42,14 @@ pub(super) fn of_change(change: &v1::SettingsChange) -> v1::Settings {
 
 /// Returns what every visitor may know of a site's settings.
 pub(super) fn appearance(extras: &v1::SiteExtras, now_s: u64, with_logo: bool) -> v1::Appearance {
+    let closed = hours::closed(extras, now_s).unwrap_or_default();
     v1::Appearance {
         color: extras.color.clone(),
         theme: extras.theme.clone(),
         position: extras.position.clone(),
         button_text: extras.button_text.clone(),
         logo: if with_logo { extras.logo.clone() } else { String::new() },
-        opens_at_s: hours::opens_at(extras, now_s).unwrap_or(0),
+        opens_at_s: closed.opens_at_s,
+        closed_notice: closed.notice,
     }
 }

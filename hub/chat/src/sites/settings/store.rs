@@ -31,8 +31,9 @@ pub(in super::super) async fn edit(
         }
 
         let extras = (after.extras != before.extras).then_some(after.extras);
-        let restricts_forums = extras.as_ref().is_some_and(|extras| extras.only_team_opens_forums);
-        if restricts_forums && cx.read(HubState::level) < level::RELEASE_2_0 {
+        let is_new_in_2_0 =
+            |extras: &v1::SiteExtras| extras.only_team_opens_forums || !extras.closed_dates.is_empty();
+        if extras.as_ref().is_some_and(is_new_in_2_0) && cx.read(HubState::level) < level::RELEASE_2_0 {
             return Err(CallError::Upgrading.into());
         }
         let version = std::mem::replace(&mut site.version, cx.new_version());

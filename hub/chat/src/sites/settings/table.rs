@@ -9,7 +9,7 @@ use loop_proto::{sites, v1};
 use loop_raft_store::machine::sites::SiteRole;
 use serde::Serialize;
 
-use super::{checks, hours};
+use super::{checks, closed_dates, hours};
 
 /// Every stored logo begins with this.
 pub const LOGO_PREFIX: &str = "data:image/jpeg;base64,";
@@ -82,6 +82,7 @@ settings! {
     logo          in extras  by Owner:     Ok,
     time_zone     in extras  by Owner:     hours::check_zone,
     hours         in extras  by Owner:     hours::check,
+    closed_dates  in extras  by Owner:     closed_dates::check,
     saved_replies in extras  by Moderator: checks::saved_replies,
     only_team_opens_forums in extras by Owner: Ok,
 }
@@ -95,9 +96,11 @@ impl Stored {
     }
 
     fn check_together(&self) -> Result<(), SiteError> {
-        let has_hours = !self.extras.hours.is_empty();
+        let has_hours = !self.extras.hours.is_empty() || !self.extras.closed_dates.is_empty();
         if has_hours && !self.is_desk {
-            return Err(SiteError::Invalid("only a support desk has opening hours".to_owned()));
+            return Err(SiteError::Invalid(
+                "only a support desk has opening hours and closed dates".to_owned(),
+            ));
         }
         if self.is_desk && self.extras.only_team_opens_forums {
             return Err(SiteError::Invalid(
@@ -106,7 +109,7 @@ impl Stored {
         }
         if has_hours && self.extras.time_zone.is_empty() {
             return Err(SiteError::Invalid(
-                "opening hours need a time zone, such as Europe/Berlin".to_owned(),
+                "opening hours and closed dates need a time zone, such as Europe/Berlin".to_owned(),
             ));
         }
         Ok(())

@@ -23,7 +23,7 @@ use loop_proto::{
 use loop_raft_store::machine::{
     HubState,
     sites::{Kind, Value},
-    tombstones::{Tombstones, UserTombstone, of_forum},
+    tombstones::{Tombstones, UserTombstone, of_customer, of_forum},
 };
 
 /// What was deleted, by the ids of one backup. A repeated move counts as a backup here. Of any other import, nothing was.
@@ -190,6 +190,19 @@ impl Erased {
         self.of_user(user) == Some(UserTombstone::Everything)
     }
 
+    /// Whether a site has erased a user of the backup since that was made.
+    fn has_customer(&self, site: Scope, user: u32) -> bool {
+        let mark = |user| of_forum(of_customer(site, user));
+        let is_erased_here = |user| {
+            self.message_ids(self.message_last)
+                .into_iter()
+                .any(|last| self.tombstones.has_any_after(mark(user), last))
+        };
+        self.ids(user, Raised::user).into_iter().any(is_erased_here)
+            || self.source != 0
+                && self.tombstones.has_any_after(self.at_source(mark(user)), self.message_last)
+    }
+
     /// Whether a row stays out. Of one that comes, the traces of erased users go.
     pub fn leaves_out(&self, forum: Option<ForumKey>, row: &mut v1::Fact) -> bool {
         match (&mut row.kind, forum) {
@@ -232,15 +245,17 @@ impl Erased {
 
     /// Whether an entry of a site stays out. A ban outlasts an erasure, but not the name in it. An event may name anybody.
     pub fn has_entry(&self, state: &HubState, entry: &mut v1::SiteEntry) -> bool {
-        let is_about = entry.users_mut().into_iter().any(|user| self.of_user(*user).is_some());
+        let site = Scope::from_bytes(&entry.scope);
+        let is_gone =
+            |user| self.of_user(user).is_some() || site.is_some_and(|site| self.has_customer(site, user));
+        let is_about = entry.users_mut().into_iter().any(|user| is_gone(*user));
         match &mut entry.value {
             Some(Value::Event(event)) => {
-                let is_gone = |text: &str| {
+                let is_unknown = |text: &str| {
                     normalize::address(text).is_some_and(|email| state.accounts().get(&email).is_none())
                 };
                 let user = |text: &str| text.rsplit_once("(user ")?.1.split_once(')')?.0.parse().ok();
-                let is_erased =
-                    |text: &str| is_gone(text) || user(text).is_some_and(|user| self.of_user(user).is_some());
+                let is_erased = |text: &str| is_unknown(text) || user(text).is_some_and(is_gone);
                 return is_erased(&event.actor) || is_erased(&event.detail);
             }
             Some(Value::Ban(ban)) if is_about => ban.name.clear(),

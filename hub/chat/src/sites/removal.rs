@@ -1,0 +1,122 @@
+//! Removes a site, and prepares forums for leaving theirs.
+
+use std::collections::BTreeSet;
+
+use loop_hub_gateway::{CallError, SiteError};
+use loop_proto::{ids::ForumKey, sites::Scope, v1};
+use loop_raft_store::machine::{
+    HubState, level,
+    sites::{Entry, Kind, SiteRole, Value},
+};
+
+use super::{
+    confinement,
+    context::{Context, Reply},
+    retention,
+};
+use crate::{
+    calls::not_changed,
+    erasure::{expiry::forums_of, inventory::Removal, purge, rows, sweep},
+};
+
+/// Serves `remove_site`. Customers' words must be neither lost nor kept out of sight without the owner's choice.
+pub(super) async fn remove_site(cx: &Context<'_>) -> Reply {
+    let (scope, site) = cx.require_site(SiteRole::Owner)?;
+    if site.desk && cx.read(|state| state.sites().usage(scope, Kind::Conversation).0) > 0 {
+        return Err(SiteError::Conflict(
+            "this desk has conversations: `remove_desk` erases them, or keeps them with `keep_conversations` \
+             (for operators: `hubctl site remove --conversations erase|keep`)"
+                .to_owned(),
+        ));
+    }
+    remove(cx).await
+}
+
+/// Serves `remove_desk`. The leader finishes the erasure of its conversations.
+pub(super) async fn remove_desk(cx: &Context<'_>, asked: v1::RemoveDesk) -> Reply {
+    let (scope, site) = cx.require_site(SiteRole::Owner)?;
+    if !site.desk {
+        return Err(SiteError::Invalid(
+            "this site is no support desk, and its forums stay when it is removed".to_owned(),
+        ));
+    }
+    if !asked.keep_conversations {
+        begin_purges(cx, scope).await?;
+    }
+    remove(cx).await
+}
+
+/// Stores a job in each visitor's forum, where it outlasts the desk.
+async fn begin_purges(cx: &Context<'_>, desk: Scope) -> Result<(), SiteError> {
+    if cx.read(HubState::level) < level::RELEASE_2_0 {
+        return Err(CallError::Upgrading.into());
+    }
+    for key in forums_of(&cx.read(|state| state.sites().clone()), desk) {
+        let job = cx.read(|state| {
+            let visitor = state.desk_conversation(key)?.holder();
+            // A large desk takes several requests, and each goes on where the last one has stopped.
+            let is_empty = state
+                .known_messages(state.forum_by_key(key)?)
+                .is_some_and(|known| known.is_complete() && known.count() == 0);
+            let is_begun = state.sites().usage(Scope::of_forum(key), Kind::Purge).0 > 0;
+            (!is_empty && !is_begun).then(|| purge::of_users(state, vec![visitor], cx.now))
+        });
+        if let Some(job) = job {
+            let own = Scope::of_forum(key);
+            cx.change(own, 0, [Entry::new(own, cx.random(), Value::Purge(job))], Vec::new()).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Prepares forums for leaving their site. Outside sites, subscribers read what is written to the owners.
+pub(super) async fn release(
+    cx: &Context<'_>,
+    (scope, site): (Scope, &v1::SiteRecord),
+    forums: Vec<ForumKey>,
+) -> Result<(), SiteError> {
+    let leaving: BTreeSet<_> = forums.iter().copied().collect();
+    for moderator in &site.moderators {
+        rows::end_subscriptions(cx.calls, *moderator, |_, forum| leaving.contains(&forum)).await?;
+    }
+    confinement::hand_down(cx, &forums, site.desk).await?;
+    retention::hand_down(cx, scope, forums).await
+}
+
+/// The site's own record goes last, so that a removal that breaks off can be asked for again.
+async fn remove(cx: &Context<'_>) -> Reply {
+    let ((scope, site), log) = (cx.require_site(SiteRole::Owner)?, &cx.calls.log);
+    let sites = cx.read(|state| state.sites().clone());
+    let forums = forums_of(&sites, scope);
+    // A bulk deletion that is under way goes on in each forum.
+    let purges: Vec<Entry> = sites.of_kind(scope, Kind::Purge).map(|entry| (**entry).clone()).collect();
+    for own in forums.iter().copied().map(Scope::of_forum).filter(|_| !purges.is_empty()) {
+        let moved: Vec<_> =
+            purges.iter().map(|purge| Entry::new(own, purge.key.id, purge.value.clone())).collect();
+        cx.change(own, 0, moved, Vec::new()).await?;
+    }
+    release(cx, (scope, &site), forums).await?;
+    // Without their identities, the sessions of its single sign-on would be valid everywhere.
+    let user_of =
+        |value: &Value| if let Value::Identity(identity) = value { Some(identity.user_id) } else { None };
+    let users: BTreeSet<u32> =
+        sites.of_kind(scope, Kind::Identity).filter_map(|entry| user_of(&entry.value)).collect();
+    let signed_on = |state: &HubState, portion| {
+        state
+            .live_sessions(portion)
+            .filter(|session| users.contains(&session.user_id))
+            .map(|session| session.id.clone())
+            .collect()
+    };
+    sweep::log_out(log, sweep::sessions(log, signed_on).await).await.map_err(|error| not_changed(&error))?;
+    sweep::entries(log, Removal::Site(scope)).await.map_err(|error| not_changed(&error))?;
+    // Its widget may stay on a page. With this in place of the site, no forum is opened under its id.
+    let mut closed = sites.confinement(scope).unwrap_or_default();
+    closed.members_only |= site.desk;
+    let closed = closed.members_only.then(|| Entry::of(scope, Value::Confinement(closed)));
+    cx.change(scope, 0, closed, vec![Entry::of(scope, Value::Site(Box::new(site))).to_wire()]).await?;
+    // Somebody may have signed on in between.
+    sweep::log_out(log, sweep::sessions(log, signed_on).await).await.map_err(|error| not_changed(&error))?;
+    cx.catch_up().await?;
+    Ok(v1::SiteReply::default())
+}

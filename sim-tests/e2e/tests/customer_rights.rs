@@ -1,0 +1,191 @@
+//! A site's team downloads a conversation, exports and erases a customer, and removes a desk. None of that reaches another site.
+
+use anyhow::{Context, Result};
+use loop_sim_tests::{
+    documents::{fetch, pdf, upload},
+    installation::Installation,
+    site::Person,
+};
+use serde_json::{Value, json};
+
+use crate::{
+    access::texts,
+    customers::Shop,
+    desks::{conversations, create_desk},
+    erasure::files_with,
+    restores::back_up,
+};
+
+/// What one customer has left at the shop. Each text of it has the customer's name.
+struct Customer {
+    person: Person,
+    conversation: Value,
+    document: String,
+}
+
+impl Customer {
+    async fn arrive(shop: &Shop, person: Person) -> Result<Self> {
+        let name = &person.name;
+        let document = upload(&person, &shop.forum, &format!("{name}.pdf"), &pdf(name, 500)).await?;
+        let conversation = shop.ask(&person, &format!("{name} asks {}{document}", shop.hub.url)).await?;
+        shop.answer(&conversation, &format!("Dear {name}")).await?;
+        shop.note(&conversation, &format!("About {name}")).await?;
+        Ok(Self { person, conversation, document })
+    }
+}
+
+fn assert_nowhere(hub: &Installation, markers: &[&str]) {
+    for marker in markers {
+        let files = files_with(&hub.data_dir(), marker.as_bytes());
+        assert!(files.is_empty(), "{marker} is in {files:?}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_team_exports_and_erases_each_kind_of_customer_in_its_own_site() -> Result<()> {
+    let shop = Shop::open().await?;
+    let Shop { hub, owner, site, .. } = &shop;
+    let other_desk = create_desk(owner).await?;
+    let elsewhere = format!("{other_desk}/chat");
+
+    // Two of them have written in another site too, under another name.
+    let mut roaming = shop.guest("Rob", 3)?;
+    let mut member = Person::with_account(&hub.url, "Meg", 4).await?;
+    for (person, name) in [(&mut roaming, "Roaming4b1c"), (&mut member, "Meg")] {
+        person.write(&elsewhere, &format!("kept by {}", person.name)).await?;
+        name.clone_into(&mut person.name);
+    }
+    let signed_on =
+        shop.sign_on(&shop.guest("Signed0d5a", 5)?, json!({"sub": "sub-0d5a", "name": "Signed0d5a"})).await?;
+    let mut customers = Vec::new();
+    for person in [shop.guest("Guest8e27", 2)?, roaming, member, signed_on] {
+        customers.push(Customer::arrive(&shop, person).await?);
+    }
+    shop.leave_address(&customers[0].person, json!({"email": "hidden-8e27@home.example"})).await?;
+    shop.leave_address(&customers[1].person, json!({"email": "shown-4b1c@home.example", "show": true}))
+        .await?;
+    let bystander = Customer::arrive(&shop, shop.guest("Bystander", 6)?).await?;
+    let folder = tempfile::tempdir()?;
+    let before = back_up(hub, folder.path(), "before").await?;
+
+    let found = hub.done("erase user Hidden-8e27@home.example --dry-run").await?;
+    assert_eq!(
+        json!([found["user_id"], found["messages"]]),
+        json!([customers[0].conversation["user_id"], 3])
+    );
+    for Customer { person, conversation, document } in &customers {
+        let id = json!({"id": conversation["id"]});
+        let export = owner.act(site, "", json!({"export_customer": id})).await?.to_string();
+        assert!(export.contains(&format!("Dear {}", person.name)) && export.contains(document), "{export}");
+        assert_eq!(export.contains("shown-4b1c@"), person.name == "Roaming4b1c", "{export}");
+        for withheld in ["About", "kept by", "Bystander", "hidden-8e27"] {
+            assert!(!export.contains(withheld), "{withheld}: {export}");
+        }
+        assert_eq!(owner.ask(&other_desk, "", &json!({"erase_customer": id})).await?.status, 404);
+        owner.act(site, "", json!({"erase_customer": id})).await?;
+    }
+    hub.done("erase wait").await?;
+
+    let check = async |hub: &Installation| {
+        assert_nowhere(hub, &["8e27", "4b1c", "0d5a", "Meg asks", "Dear Meg", "About Meg"]);
+        let left = conversations(&owner.at(&hub.url), site).await?;
+        assert_eq!(json!([left[0]["name"], left[1]]), json!(["Bystander", null]));
+        assert!(fetch(&hub.url, &bystander.document).await?.is_some());
+        for customer in &customers {
+            assert_eq!(fetch(&hub.url, &customer.document).await?, None);
+        }
+        assert_eq!(texts(&customers[1].person.at(&hub.url), &elsewhere).await?, ["kept by Rob"]);
+        assert_eq!(texts(&customers[2].person.at(&hub.url), &elsewhere).await?, ["kept by Meg"]);
+        anyhow::Ok(())
+    };
+    check(hub).await?;
+
+    // The older backup learns of the erasures from the newer one beside it.
+    back_up(hub, folder.path(), "after").await?;
+    let new = Installation::standalone().await?;
+    new.done(&format!("restore {before}")).await?;
+    let status = customers[1].person.at(&new.url).act("", &shop.forum, json!({"status": {}})).await?;
+    assert_eq!(status["status"]["mail"]["email"], "");
+    assert_eq!(conversations(&owner.at(&new.url), site).await?.as_array().map(Vec::len), Some(1));
+    assert_nowhere(&new, &["8e27", "shown-4b1c", "Dear Roaming", "0d5a", "About Meg"]);
+
+    // A customer who comes back keeps what they leave from then on, also in a backup.
+    let returned = &customers[1].person;
+    shop.ask(returned, "I am back").await?;
+    shop.leave_address(returned, json!({"email": "back@home.example"})).await?;
+    let latest = back_up(hub, folder.path(), "latest").await?;
+    let new = Installation::standalone().await?;
+    new.done(&format!("restore {latest}")).await?;
+    let status = returned.at(&new.url).act("", &shop.forum, json!({"status": {}})).await?;
+    assert_eq!(status["status"]["mail"]["email"], "back@home.example");
+    assert_eq!(texts(&returned.at(&new.url), &shop.forum).await?, ["I am back"]);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn conversations_are_downloaded_whole_and_go_with_their_customer_or_desk() -> Result<()> {
+    let hub = Installation::standalone().await?;
+    let owner = Person::with_account(&hub.url, "Olga", 1).await?;
+    let ann = Person::new(&hub.url, "Ann3f60", 2)?;
+    let ben = Person::new(&hub.url, "Ben", 3)?;
+
+    // In a public chat, conversations share a forum.
+    let blog = owner.create_site(json!({})).await?;
+    let chat = format!("{blog}/chat");
+    for person in [&ben, &ann] {
+        let name = &person.name;
+        person.write(&chat, &format!("{name} says")).await?;
+        person
+            .call("POST messages", json!({"forum": chat, "text": format!("{name} asks"), "to_staff": true}))
+            .await?;
+        owner
+            .call(
+                "POST messages",
+                json!({"forum": chat, "text": format!("Dear {name}"), "to": person.user().await?}),
+            )
+            .await?;
+    }
+    let id = json!({"id": conversations(&owner, &blog).await?[0]["id"]});
+    let exported = async |site: &str, action: Value| {
+        let messages = owner.act(site, "", action).await?["export"]["forums"][0]["messages"].take();
+        anyhow::Ok(Vec::from_iter(
+            messages.as_array().context("no messages")?.iter().map(|one| one["text"].clone()),
+        ))
+    };
+    assert_eq!(
+        exported(&blog, json!({"download_conversation": id})).await?,
+        ["Ann3f60 asks", "Dear Ann3f60"]
+    );
+    assert_eq!(exported(&blog, json!({"export_customer": id})).await?.len(), 3);
+    owner.act(&blog, "", json!({"erase_customer": id})).await?;
+
+    // A colleague who has left keeps the name under which they have answered.
+    let desk = create_desk(&owner).await?;
+    let mona = Person::with_account(&hub.url, "Mona", 4).await?;
+    owner.invite(&desk, &mona).await?;
+    ben.write(&format!("{desk}/chat"), "question-c4e9").await?;
+    let conversation = conversations(&owner, &desk).await?[0].take();
+    for number in 0..30 {
+        mona.call(
+            "POST messages",
+            json!({"forum": conversation["forum"], "text": format!("answer-c4e9 {number}")}),
+        )
+        .await?;
+    }
+    let newest = async || ben.call(&format!("GET messages?forum={desk}/chat"), "").await;
+    let name = newest().await?["messages"][0]["author"]["name"].take();
+    owner.act(&desk, "", json!({"remove_moderator": {"user_id": mona.user().await?}})).await?;
+    assert_eq!([&name, &newest().await?["messages"][0]["author"]["name"]], ["Tea", "Tea"]);
+    assert_eq!(
+        exported(&desk, json!({"download_conversation": {"id": conversation["id"]}})).await?.len(),
+        31
+    );
+
+    let undecided = hub.hubctl(&format!("site remove {desk} --yes")).await?;
+    assert!(undecided.code != Some(0) && undecided.err.contains("--conversations"), "{undecided:?}");
+    hub.done(&format!("site remove {desk} --conversations erase --yes")).await?;
+    hub.done("erase wait").await?;
+    assert_nowhere(&hub, &["3f60", "c4e9"]);
+    assert_eq!(texts(&ben, &chat).await?.len(), 3);
+    Ok(())
+}
