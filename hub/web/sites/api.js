@@ -57,6 +57,12 @@ export class RequestError extends Error {
  */
 export const isRefusal = (error) => error instanceof RequestError && !isRetryable(error.status) && error.code !== 'SESSION_ENDED';
 
+/**
+ * Returns whether a request has failed because no hub has answered it. A proxy answers in the hub's place, and has no sentence.
+ * @param {unknown} error
+ */
+export const isOutage = (error) => error instanceof RequestError && (!error.status || (error.status > 500 && error.message === text('server-error', error.status)));
+
 /** The page has its own words for the refusals with these codes. */
 const OWN_WORDS = /** @type {Record<string, string>} */ ({ SESSION_ENDED: 'logged-out', NO_VISITOR: 'no-recipient' });
 

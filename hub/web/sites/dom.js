@@ -1,9 +1,12 @@
 // This page's controls, and the line in which it says what has become of an action.
 
-import { h, inputById } from '../chat/view/dom.js';
-import { ask } from './api.js';
+import { body, h, inputById } from '../chat/view/dom.js';
+import { ask, isOutage } from './api.js';
 import { text } from './texts.js';
 import { hasUnsaved, markEdited } from './unsaved.js';
+
+/** The page has last said this of a request that no hub answered. */
+let outageSentence = '';
 
 /**
  * Runs an action, and shows the sentence with which it resolves or fails.
@@ -16,7 +19,35 @@ export async function attempt(action) {
     const others = sentence === text('saved') && hasUnsaved() ? ` ${text('others-unsaved')}` : '';
     Object.assign(said, { textContent: sentence + others, className: '' });
   } catch (error) {
-    Object.assign(said, { textContent: error instanceof Error ? error.message : String(error), className: 'error' });
+    showError(error);
+  }
+}
+
+/** @param {unknown} error */
+function showError(error) {
+  const sentence = error instanceof Error ? error.message : String(error);
+  const inDialog = body.querySelector('dialog[open] [role=alert]');
+  outageSentence = isOutage(error) ? sentence : outageSentence;
+  if (inDialog) {
+    inDialog.textContent = sentence;
+  } else {
+    Object.assign(inputById('said'), { textContent: sentence, className: 'error' });
+  }
+}
+
+/**
+ * Returns what is true of an error once a hub answers again. Nothing has repeated the action that failed, so that must still be said.
+ * @param {string} sentence
+ */
+export const afterOutage = (sentence) => (sentence && sentence === outageSentence ? text('reachable-again') : sentence);
+
+/** Takes back that the server cannot be reached. */
+export function showReachable() {
+  for (const said of body.querySelectorAll('#said.error, dialog [role=alert]')) {
+    const sentence = afterOutage(said.textContent);
+    if (sentence !== said.textContent) {
+      said.textContent = sentence;
+    }
   }
 }
 
@@ -43,6 +74,16 @@ export function button(label, action, className = 'plain') {
   const control = h('button', { type: 'button', className, onclick: () => once(control, action) }, label);
   return control;
 }
+
+/**
+ * Returns a button that copies a field's text. Where the browser does not allow that, it leaves the text selected.
+ * @param {HTMLTextAreaElement} area
+ */
+export const copyButton = (area) => button(text('copy'), async () => {
+  area.select();
+  const isCopied = await navigator.clipboard?.writeText(area.value).then(() => true, () => false);
+  return text(isCopied ? 'copied' : 'selected');
+}, '');
 
 /**
  * A button for what cannot be undone. It looks it, and asks first.

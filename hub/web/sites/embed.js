@@ -3,7 +3,7 @@
 import { h } from '../chat/view/dom.js';
 import { link } from '../chat/view/parts.js';
 import { chatAddress } from './api.js';
-import { button, card, checkbox, field, hint, line } from './dom.js';
+import { card, checkbox, copyButton, field, hint, line } from './dom.js';
 import { sharingCards } from './sharing.js';
 import { text } from './texts.js';
 
@@ -20,15 +20,10 @@ export function embedLine(site) {
     code.value = (inline.checked ? '<div id="chat"></div>\n' : '') + site.embed.replace(/ async><\/script>$/, (end) => more + end);
   }
 
-  const copy = button(text('copy'), async () => {
-    code.select();
-    await navigator.clipboard?.writeText(code.value);
-    return text(navigator.clipboard ? 'copied' : 'selected');
-  }, '');
   inline.onchange = perPage.onchange = draw;
   draw();
   return {
-    basics: [h('p', {}, text('embed-hint')), code, line(copy, link(chatAddress(`${site.id}/chat`), text('open-chat'))), field('inline', inline)],
+    basics: [h('p', {}, text('embed-hint')), code, line(copyButton(code), link(chatAddress(`${site.id}/chat`), text('open-chat'))), field('inline', inline)],
     forPublicChat: [field('per-page', perPage), hint(text('per-page-hint')), hint(text('prefix-hint', `${site.id}/`))],
   };
 }

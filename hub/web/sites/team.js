@@ -2,7 +2,8 @@
 
 import { h, isolated } from '../chat/view/dom.js';
 import { ask } from './api.js';
-import { button, card, danger, field, hint, line, onSubmit, submit } from './dom.js';
+import { button, card, copyButton, danger, field, hint, line, onSubmit, submit } from './dom.js';
+import { keepCurrent } from './polling.js';
 import { text, when } from './texts.js';
 
 const RIGHTS = ['read', 'write', 'moderate'];
@@ -14,27 +15,57 @@ const RIGHTS = ['read', 'write', 'moderate'];
  */
 function reveal(place, { id, label, value, hint: advice }) {
   const area = h('textarea', { id, rows: 2, readOnly: true, value, className: 'code' });
-  place.replaceChildren(h('label', {}, label, area), hint(advice));
+  place.replaceChildren(h('label', {}, label, area), line(copyButton(area)), hint(advice));
   area.select();
 }
 
 /** @type {import('./api.js').Panel} */
 export async function team(site, redraw) {
   const act = (/** @type {object} */ action) => ask(site.id, action).then(redraw);
-  const members = site.staff.map(({ user_id: user, role, email, unconfirmed }) => h('li', {},
+  const members = h('ul', {});
+  const open = h('ul', {});
+  const made = h('div', {});
+  let shown = site;
+  /** This is the id of the invitation whose link is shown. */
+  let madeId = '';
+
+  /** @param {import('./api.js').StaffMember} member */
+  const renderMember = ({ user_id: user, role, email, unconfirmed }) => h('li', {},
     h('b', {}, email),
     hint(`${text(`role-${role}`)}${unconfirmed ? ` · ${text('unconfirmed')}` : ''}`),
-    ...(role === 'owner' ? [] : [line(danger(text('remove'), () => text('remove-question', isolated(email)), () => act({ remove_moderator: { user_id: user } })))])));
-  const [open, made] = [h('ul', {}), h('div', {})];
-  const showOpen = (/** @type {typeof site.invitations} */ invitations) => open.replaceChildren(...invitations.map(({ id, until_s: until }) => h('li', {},
-    line(text('invitation-open', when(until)), button(text('revoke'), () => act({ revoke_invitation: { id } }), 'danger')))));
-  showOpen(site.invitations);
+    ...(role === 'owner' ? [] : [line(danger(text('remove'), () => text('remove-question', isolated(email)), () => act({ remove_moderator: { user_id: user } })))]));
+
+  /** @param {typeof site} now */
+  function show(now) {
+    shown = now;
+    members.replaceChildren(...now.staff.map(renderMember));
+    open.replaceChildren(...now.invitations.map(({ id, until_s: until }) => h('li', {},
+      line(text('invitation-open', when(until)), button(text('revoke'), () => act({ revoke_invitation: { id } }), 'danger')))));
+    // A link that was used is of no use to a second colleague.
+    if (!now.invitations.some(({ id }) => id === madeId)) {
+      made.replaceChildren();
+    }
+  }
+
   const invite = button(text('invite'), async () => {
-    const { link, sites: [saved] } = await ask(site.id, { invite_moderator: {} });
-    showOpen(saved.invitations);
+    const known = shown.invitations.map(({ id }) => id);
+    const { link, sites } = await ask(site.id, { invite_moderator: {} });
+    /** @type {typeof site.invitations} */
+    const invitations = sites[0].invitations;
+    madeId = invitations.find(({ id }) => !known.includes(id))?.id ?? '';
+    show(sites[0]);
     reveal(made, { id: 'invitation', label: text('invitation'), value: link, hint: text('invitation-hint') });
   }, '');
-  return [card('', hint(text('team-hint')), h('ul', {}, ...members), open, line(invite), made)];
+  show(site);
+  keepCurrent(members, async () => {
+    const before = shown;
+    const { sites: [now] } = await ask(site.id, { show: {} });
+    // An invitation that was made meanwhile may be missing from this answer.
+    if (shown === before && JSON.stringify([now.staff, now.invitations]) !== JSON.stringify([shown.staff, shown.invitations])) {
+      show(now);
+    }
+  });
+  return [card('', hint(text('team-hint')), members, open, line(invite), made)];
 }
 
 /** @type {import('./api.js').Panel} */

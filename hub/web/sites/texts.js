@@ -14,6 +14,16 @@ export const language = texts.code;
  */
 export const text = (name, value = '') => (texts[`admin-${name}`] ?? texts[name]).replace('{}', () => String(value));
 
+/**
+ * Returns a text that has several gaps, such as `{old}` and `{new}`.
+ * @param {string} name
+ * @param {Record<string, string>} values
+ */
+export const textWith = (name, values) => text(name).replace(/\{(\w+)\}/g, (_, gap) => values[gap]);
+
+/** @param {string} name */
+export const hasText = (name) => `admin-${name}` in texts;
+
 export const dates = new Intl.DateTimeFormat(language, { dateStyle: 'medium', timeStyle: 'short' });
 
 const clock = new Intl.DateTimeFormat(language, { timeStyle: 'short' });
