@@ -49,5 +49,5 @@ export async function replies(site, redraw) {
     return isTaken && !window.confirm(text('replace-reply-question', isolated(`/${shortcut}`))) ? '' : save({ shortcut, text: area.value });
   });
   const all = await load();
-  return [card('new-reply', hint(text('replies-hint')), add), ...(all.length ? [card('saved-replies', ...all.map(editForm))] : [])];
+  return [card('new-reply', hint(text('replies-hint')), add, hint(text('names-hint'))), ...(all.length ? [card('saved-replies', ...all.map(editForm))] : [])];
 }

@@ -8,7 +8,7 @@
 /** What hubs call those who give no name. Two of them may get the same number, so the page uses the user's id instead. */
 const MADE_UP = /^Anon \d+(?: [➁-➈]| \(\))?$/;
 /** Letters of scripts that separate words by spaces. Hubs have the same rule, in `mentions.rs`. */
-const IN_WORD = /[a-z0-9À-ӿ]/i;
+export const IN_WORD = /[a-z0-9À-ӿ]/i;
 const COMPLETIONS_MAX = 6;
 
 /**
@@ -22,6 +22,12 @@ export const personOf = ({ id = 0, name = '', mark, role } = {}) => ({ user: id,
  * @param {string} typed
  */
 export const cleanName = (typed) => typed.replace(/\p{Cc}/gu, '').replace(/<(?=[a-z!?/])/gi, '＜').trim().replace(/^Your Name$/, '');
+
+/**
+ * Returns whether an account can have this e-mail address. Hubs decide that, in `email.rs`, so pages use this only to explain a refusal.
+ * @param {string} typed
+ */
+export const isAddress = (typed) => /^[\w!#-'*+./=?^`{-~-]+@[\p{L}\p{M}\d-]+(?:\.[\p{L}\p{M}\d-]+)*$/u.test(typed.normalize('NFKC').trim());
 
 /** @param {string} name */
 export const isMadeUp = (name) => MADE_UP.test(name);

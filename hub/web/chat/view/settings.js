@@ -2,6 +2,7 @@
 //
 // Passwords go from their field to the hub, and are kept nowhere.
 
+import { isAddress } from '../core/people.js';
 import { account } from '../state/account.js';
 import { identity, post, refusalOf } from '../state/api.js';
 import { hasUnfinished, hasUnsent, whileSessionChanges } from '../state/departure.js';
@@ -128,7 +129,7 @@ async function logOut() {
 async function logIn() {
   const leavesGuest = byId('guest-choice').hidden ? undefined : !inputById('guest-along').checked;
   const error = await account.logIn(email.value.trim(), password.value, leavesGuest);
-  report(error || wrongPassword(password.value));
+  report(error || (isAddress(email.value) ? wrongPassword(password.value) : text('bad-address')));
 }
 
 /** Goes on with what the previous run was doing when it ended. */

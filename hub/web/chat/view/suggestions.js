@@ -4,7 +4,8 @@ import { byId, h, inputById } from './dom.js';
 
 /**
  * @typedef {{ shown: Node[], inserted: string }} Suggestion
- * @typedef {{ start: number, label: string, found: Suggestion[] }} Offer A suggestion replaces the text from `start` to the cursor.
+ * @typedef {{ start: number, label: string, found: Suggestion[], isGuess?: boolean }} Offer A suggestion replaces the text from `start` to
+ *   the cursor. A guess begins with nothing selected, so that Enter still sends the text.
  */
 
 const entry = inputById('message');
@@ -14,6 +15,7 @@ const box = byId('mentions');
 const sources = [];
 /** @type {Offer | undefined} */
 let offered;
+/** This is -1 while nothing is selected. */
 let selected = 0;
 
 /** @param {number} index */
@@ -33,8 +35,8 @@ function draw() {
     option.setAttribute('aria-selected', String(index === selected));
     return option;
   }));
-  if (offered) {
-    box.setAttribute('aria-label', offered.label);
+  box.setAttribute('aria-label', offered?.label ?? '');
+  if (offered && selected >= 0) {
     entry.setAttribute('aria-activedescendant', `mention-${selected}`);
   } else {
     entry.removeAttribute('aria-activedescendant');
@@ -50,7 +52,7 @@ export function closeSuggestions() {
 export function suggest() {
   const typed = entry.value.slice(0, entry.selectionEnd ?? 0);
   offered = sources.map((source) => source(typed)).find(({ found }) => found.length);
-  selected = 0;
+  selected = offered?.isGuess ? -1 : 0;
   draw();
 }
 
@@ -69,10 +71,13 @@ export function suggestionKey({ key, shiftKey }) {
     return false;
   }
   if (key === 'ArrowDown' || key === 'ArrowUp') {
-    selected = (selected + count + (key === 'ArrowDown' ? 1 : -1)) % count;
+    selected = (key === 'ArrowDown' ? selected + 1 : Math.max(selected, 0) + count - 1) % count;
     draw();
+  } else if (key === 'Enter' && selected < 0) {
+    closeSuggestions();
+    return false;
   } else if (key === 'Enter' || key === 'Tab') {
-    accept(selected);
+    accept(Math.max(selected, 0));
   } else if (key === 'Escape') {
     closeSuggestions();
   } else {

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { inspect, scaleOf } from '../../chat/core/image.js';
-import { cleanName, completions, displayName, initialsOf } from '../../chat/core/people.js';
+import { cleanName, completions, displayName, initialsOf, isAddress } from '../../chat/core/people.js';
+import { repliesFor, withNames } from '../../chat/core/replies.js';
 import { mayDouble, requestOf, restore } from '../../chat/core/retry.js';
 import { compose, csvLine, decompose, isLong, lengthOf, readdress } from '../../chat/core/text.js';
 import { continues, END, messageOf, START, Timeline } from '../../chat/core/timeline.js';
@@ -124,4 +125,50 @@ test('words that were typed for one recipient reach no other, and come back with
     ['new', '', 'cleo', 'for Cleo\nnew'],
   ];
   assert.deepEqual(steps.map(([words, from, to]) => readdress(words, aside, from, to)), steps.map((step) => step[3]));
+});
+
+test('a refused login blames the address only if no account can have it', () => {
+  assert.deepEqual(['ann@shop.example', " O'Neil+tea@localhost ", 'ann@bücher.example', 'ａｎｎ＠shop.example'].filter((one) => !isAddress(one)), []);
+  assert.deepEqual(['ann', 'ann@', '@shop.example', 'ann@shop,example', 'ann@shop..example', 'a nn@shop.example', 'änn@shop.example', 'a@b@c'].filter(isAddress), []);
+});
+
+test('within a text, Enter inserts only a reply whose shortcut is clearly meant', () => {
+  const replies = [
+    { shortcut: 'hi', text: 'Hello! We sell by the kg.' },
+    { shortcut: 'refund', text: 'It runs in the background. 返金します' },
+  ];
+  const cases = [
+    // These are the letters, whether they stand alone, the replies that are offered, and whether Enter inserts the first.
+    ['kg', false, 'hi', false], ['h', false, 'hi', false], ['', false, 'hi refund', false], ['background', false, 'refund', false], ['ground', false, '', false],
+    ['hi', false, 'hi', true], ['ref', false, 'refund', true], ['r', true, 'refund', true], ['back', true, 'refund', true], ['します', true, 'refund', true],
+  ];
+  for (const [letters, isAlone, ...expected] of cases) {
+    const { fitting, isMeant } = repliesFor(replies, letters, isAlone);
+    assert.deepEqual([fitting.map(({ shortcut }) => shortcut).join(' '), isMeant], expected, letters);
+  }
+});
+
+test('a saved reply reads well with a name and without one', () => {
+  const cases = [
+    ['Hello {customer}, this is {Me}.', 'Hello Ann, this is Olga.', 'Hello, this is Olga.'],
+    ['Thanks, {customer}!', 'Thanks, Ann!', 'Thanks!'],
+    ['Hello {customer|there}. {order}', 'Hello Ann. {order}', 'Hello there. {order}'],
+    ['{customer}, I am sorry.', 'Ann, I am sorry.', 'I am sorry.'],
+    ['Done. {customer}, I am off.', 'Done. Ann, I am off.', 'Done. I am off.'],
+    ['Hi {customer} and all', 'Hi Ann and all', 'Hi and all'],
+    ['{customer|お客}様、どうも', 'Ann様、どうも', 'お客様、どうも'],
+  ];
+  for (const [text, named, nameless] of cases) {
+    assert.equal(withNames(text, { customer: 'Ann ➁', me: 'Olga' }), named);
+    for (const customer of ['', 'Anon 418', 'Anon 18 ➁']) {
+      assert.equal(withNames(text, { customer, me: 'Olga' }), nameless);
+    }
+  }
+});
+
+test('a name brings no formatting, link or mention into an answer', () => {
+  const names = [['**Ann** `x`', 'Hi Ann x!'], ['$& {me}', 'Hi $& {me}!'], ['https://evil.example/pay', 'Hi!'], ['see evil.com', 'Hi!'], ['@Max', 'Hi!']];
+  for (const [customer, expected] of names) {
+    assert.equal(withNames('Hi {customer}!', { customer, me: 'Olga' }), expected);
+  }
 });
