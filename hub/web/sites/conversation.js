@@ -3,8 +3,9 @@
 import { h, isolated } from '../chat/view/dom.js';
 import { link } from '../chat/view/parts.js';
 import { ask, chatAddress, failed, isRefusal } from './api.js';
+import { banButton } from './ban.js';
 import { button, hint, line } from './dom.js';
-import { banButton, markOf, nameOf } from './messages.js';
+import { markOf, nameOf } from './messages.js';
 import { person } from './person.js';
 import { language, text } from './texts.js';
 
@@ -148,6 +149,7 @@ export function conversationView(site, wanted, inbox) {
       body.replaceChildren(frame ?? hint(text('deleted')));
     }
     frame?.setAttribute('title', text('answer-to', nameOf(now)));
+    frame?.setAttribute('data-name', now.name);
     frame?.contentWindow?.postMessage('changed', window.location.origin);
     info = now;
   }

@@ -1,12 +1,11 @@
-// A message that waits for a moderator, made of the chat's own parts, and the ban of its author.
+// A message that waits for a moderator, made of the chat's own parts.
 
 import { format } from '../chat/core/format.js';
 import { isUploaded } from '../chat/core/links.js';
 import { displayName } from '../chat/core/people.js';
 import { h, isolated } from '../chat/view/dom.js';
 import { avatar, link, renderParts, renderTime } from '../chat/view/parts.js';
-import { ask, chatAddress } from './api.js';
-import { danger } from './dom.js';
+import { chatAddress } from './api.js';
 import { dates, text } from './texts.js';
 
 /** @typedef {{ user_id: number, name: string, at_s: number, text: string, signed_on: boolean, sub: string }} Message */
@@ -56,25 +55,3 @@ export function renderMessage(message, inPlaceOfText) {
  * @param {string} forum
  */
 export const forumLink = (site, forum) => h('a', { href: chatAddress(forum), target: '_blank' }, forum.replace(`${site}/`, ''));
-
-/**
- * Its question says whom else a ban of the address would cover.
- * @param {string} site
- * @param {{ user_id: number, name: string }} author User 0 stands for all robots, so the button must say that.
- * @param {() => Promise<void>} done
- */
-export function banButton(site, author, done) {
-  const user = author.user_id;
-  const question = async () => {
-    const info = user && (await ask(site, { show_user: { user_id: user } })).user;
-    const others = info ? info.neighbours + info.aliases : 0;
-    return [
-      user ? text('ban-question', isolated(nameOf(author))) : text('ban-robots-question'),
-      others && `${text('address-neighbours', others)}.`,
-      info?.is_address_shared && text('address-shared'),
-    ].filter(Boolean).join(' ');
-  };
-  return danger(text(user ? 'ban-and-delete' : 'ban-robots'), question, () => (
-    ask(site, { ban: { user_id: user, address: user > 0, delete_messages: true } }).then(done)
-  ));
-}

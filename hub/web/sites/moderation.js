@@ -2,8 +2,9 @@
 
 import { h, isolated } from '../chat/view/dom.js';
 import { ask, call, collect, isRefusal } from './api.js';
+import { banButton } from './ban.js';
 import { button, danger, hint, line, onSubmit } from './dom.js';
-import { audienceOf, banButton, forumLink, nameOf, renderMessage } from './messages.js';
+import { audienceOf, forumLink, nameOf, renderMessage } from './messages.js';
 import { text } from './texts.js';
 
 /**

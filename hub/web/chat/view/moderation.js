@@ -1,5 +1,6 @@
 // The dialog in which moderators ban, delete and pin, and visitors report and block; and what the site says above and below the list.
 
+import { BAN_SECONDS } from '../core/bans.js';
 import { Signal } from '../core/signal.js';
 import { account } from '../state/account.js';
 import { denialOf } from '../state/api.js';
@@ -20,7 +21,6 @@ import { scroll } from './scroll.js';
  * @typedef {{ id: string, kind: string, user_id: number, author: string, private?: boolean, recipient?: string, text: string }} InboxItem
  */
 
-const BAN_SECONDS = [600, 3600, 86_400, 604_800];
 const SLOW_SECONDS = [5, 15, 30, 60, 300];
 
 const dialog = dialogById('moderation');
