@@ -5,7 +5,12 @@ import { button, checkbox, field, line } from './dom.js';
 import { text } from './texts.js';
 
 /**
- * @typedef {{ element: HTMLElement, get: () => any, set: (value: any) => void }} Control Its value is that of a field of `Settings`.
+ * @typedef {object} Control Its value is that of a field of `Settings`.
+ * @property {HTMLElement} element
+ * @property {() => any} get
+ * @property {(value: any) => void} set
+ * @property {(value: any) => string} [describe] It puts a value into words, or one entry if the value is a list.
+ * @property {(stored: any) => string} [doubt] It returns the question that must be asked before the value is saved, or else an empty text.
  * @typedef {(label: string) => Control} Kind The label is the name of a text.
  */
 
@@ -43,7 +48,12 @@ export const list = (separator, className = '') => (label) => {
 /** @type {(isInverse?: boolean) => Kind} An inverse box is checked while its setting is off. */
 export const flag = (isInverse = false) => (label) => {
   const box = checkbox(false);
-  return { element: field(label, box), get: () => box.checked !== isInverse, set: (value) => { box.checked = value !== isInverse; } };
+  return {
+    element: field(label, box),
+    get: () => box.checked !== isInverse,
+    set: (value) => { box.checked = value !== isInverse; },
+    describe: (value) => text(value === isInverse ? 'log-off' : 'log-on'),
+  };
 };
 
 /**
@@ -64,6 +74,7 @@ export const choice = (choices, nameOf) => (label) => {
       values = [...new Set([...choices(), value])];
       select.replaceChildren(...values.map((one) => new Option(nameOf(one), String(one), false, one === value)));
     },
+    describe: nameOf,
   };
 };
 

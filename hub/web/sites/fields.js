@@ -1,18 +1,20 @@
 // The one list of the settings that this page edits, and the form that saves only what was changed in it.
 
-import { h } from '../chat/view/dom.js';
+import { h, isolated } from '../chat/view/dom.js';
 import { changeSettings, fetchSettings } from './api.js';
+import { closedDates } from './closed-dates.js';
 import { choice, color, flag, list, number, oneLine, paragraph } from './controls.js';
 import { hint, onSubmit, submit } from './dom.js';
 import { lasting, text } from './texts.js';
 import { markEdited } from './unsaved.js';
 import { week } from './week.js';
+import { zoneNames } from './zones.js';
 
 /** @typedef {import('./api.js').AllSettings} AllSettings */
 
 /** Hubs wait a minute if no time is set. */
 const delay = choice(() => [10, 30, 0, 120, 300, 900, 3600], (seconds) => lasting(seconds || 60));
-const zones = () => ['', ...Intl.supportedValuesOf('timeZone'), 'UTC'];
+const zones = () => ['', ...zoneNames()];
 
 /** @type {Record<string, [import('./controls.js').Kind, string, string?]>} Each has its control, and the texts of its label and its hint. */
 const FIELDS = {
@@ -35,8 +37,33 @@ const FIELDS = {
   position: [choice(() => ['bottom-right', 'bottom-left', 'top-right', 'top-left'], (corner) => text(corner)), 'place'],
   button_text: [oneLine(), 'button-text', 'button-text-hint'],
   time_zone: [choice(zones, (zone) => zone.replaceAll('_', ' ')), 'time-zone'],
-  hours: [week, 'open-days', 'hours-hint'],
+  hours: [week, 'open-days'],
+  closed_dates: [closedDates, 'closed-dates', 'closed-dates-hint'],
 };
+
+/** @type {Record<string, string>} The log has these labels for the settings that have no control, or whose label needs its card's heading. */
+const LOG_LABELS = { logo: 'logo', saved_replies: 'saved-replies', hours: 'hours' };
+
+/** @param {string} name */
+export function labelOfSetting(name) {
+  const label = LOG_LABELS[name] ?? FIELDS[name]?.[1];
+  return label ? text(label) : name;
+}
+
+/**
+ * Returns a value from the log as its control would name it.
+ * @param {string} name
+ * @param {import('./changes.js').Value} value
+ */
+export function valueInWords(name, value) {
+  if (typeof value === 'object' && !Array.isArray(value)) {
+    return 'entries' in value ? text('log-entries', value.entries) : text('log-picture');
+  }
+  const [kind, label] = FIELDS[name] ?? [];
+  const asTyped = (/** @type {unknown} */ one) => (typeof one === 'string' ? text('log-quoted', isolated(one)) : String(one));
+  const describe = kind?.(label).describe ?? asTyped;
+  return [value].flat().filter((one) => one !== '').map((one) => describe(one)).join(', ') || text('log-nothing');
+}
 
 /**
  * Returns a form for some settings. Its parts are their names, and any elements that stand between them.
@@ -69,7 +96,8 @@ export function settingsForm(site, stored, parts, afterSaving) {
   async function save() {
     const sent = typed();
     const changed = names.filter((name) => isChanged(name));
-    if (!await mayReplace(changed)) {
+    const doubts = changed.map((name) => controls[name].doubt?.(base[name])).filter(Boolean);
+    if (!doubts.every((question) => window.confirm(question)) || !await mayReplace(changed)) {
       return '';
     }
     const now = await changeSettings(site, Object.fromEntries(changed.map((name) => [name, sent[name]])));

@@ -7,6 +7,7 @@ import { button, card, danger, field, hint, line, onSubmit, unsavedMark } from '
 import { exportSite } from './export.js';
 import { settingsForm } from './fields.js';
 import { text } from './texts.js';
+import { ownZone } from './zones.js';
 
 /**
  * @typedef {import('./api.js').Site} Site
@@ -55,9 +56,11 @@ function rulesForm(site, stored, redraw) {
  * @param {AllSettings} stored
  */
 function hoursForm(site, stored) {
-  const { form, controls } = settingsForm(site.id, stored, ['hours', 'time_zone']);
+  const { form, controls } = settingsForm(site.id, stored, [hint(text('hours-hint')), 'hours', 'closed_dates', 'time_zone']);
   // The owner's own zone is the likely one.
-  controls.hours.element.addEventListener('input', () => controls.time_zone.get() || controls.time_zone.set(Intl.DateTimeFormat().resolvedOptions().timeZone));
+  const suggestZone = () => controls.time_zone.get() || controls.time_zone.set(ownZone());
+  controls.hours.element.addEventListener('input', suggestZone);
+  controls.closed_dates.element.addEventListener('input', suggestZone);
   return form;
 }
 

@@ -1,15 +1,36 @@
 // The control for a desk's opening hours: a row for each day of the week, with any number of periods.
 
-import { h } from '../chat/view/dom.js';
+import { h, isolated } from '../chat/view/dom.js';
 import { button, checkbox } from './dom.js';
-import { language, text } from './texts.js';
+import { isDoubtful, overnightMinutes } from './periods.js';
+import { language, text, textWith } from './texts.js';
 
 const DAYS = ['mon', 'tue', 'wed', 'thu', 'fri', 'sat', 'sun'];
 const USUAL_PERIOD = '09:00-17:00';
 const weekday = new Intl.DateTimeFormat(language, { weekday: 'long', timeZone: 'UTC' });
+const inHours = new Intl.NumberFormat(language, { style: 'unit', unit: 'hour', unitDisplay: 'long', maximumFractionDigits: 1 });
 
 /** @param {number} index The year 2024 began on a Monday. */
 const nameOfDay = (index) => weekday.format(Date.UTC(2024, 0, 1 + index));
+
+/** @param {string} stored This is one period, such as `mon 09:00-17:00`. */
+function periodInWords(stored) {
+  const [day, period] = stored.split(' ');
+  return `${nameOfDay(DAYS.indexOf(day))} ${isolated(period.replace('-', '–'))}`;
+}
+
+/** @param {string} period */
+const lengthInWords = (period) => inHours.format(overnightMinutes(period) / 60);
+
+/**
+ * Returns the question about a new period that looks like a slip. It is empty if there is none.
+ * @param {string[]} typed
+ * @param {string[]} stored
+ */
+function overnightQuestion(typed, stored) {
+  const doubtful = typed.find((line) => !stored.includes(line) && isDoubtful(line.split(' ')[1]));
+  return doubtful ? textWith('overnight-question', { period: periodInWords(doubtful), length: lengthInWords(doubtful.split(' ')[1]) }) : '';
+}
 
 /** @param {string} name */
 function dayRow(name) {
@@ -27,8 +48,14 @@ function dayRow(name) {
       changed();
     });
     remove.ariaLabel = text('remove-period', name);
-    const [from, until, overnight] = [time(start, 'opens'), time(end, 'closes'), h('small', {}, text('next-day'))];
-    const markOvernight = () => { overnight.hidden = !until.value || until.value === '00:00' || until.value > from.value; };
+    const from = time(start, 'opens');
+    const until = time(end, 'closes');
+    const overnight = h('small', {});
+    const markOvernight = () => {
+      const typed = `${from.value}-${until.value}`;
+      overnight.hidden = !overnightMinutes(typed);
+      overnight.textContent = text('next-day', lengthInWords(typed));
+    };
     const row = h('div', { oninput: markOvernight }, from, '–', until, remove, overnight);
     markOvernight();
     return row;
@@ -54,11 +81,17 @@ function dayRow(name) {
 /** @type {import('./controls.js').Kind} */
 export function week(label) {
   const rows = DAYS.map((_, index) => dayRow(nameOfDay(index)));
+  const typed = () => rows.flatMap((row, index) => row.get().map((period) => `${DAYS[index]} ${period}`));
+  const noHours = h('p', { className: 'hint', role: 'status' });
+  const explain = () => { noHours.textContent = typed().length ? '' : text('no-hours'); };
   return {
-    element: h('fieldset', {}, h('legend', {}, text(label)), ...rows.map(({ element }) => element)),
-    get: () => ({ values: rows.flatMap((row, index) => row.get().map((period) => `${DAYS[index]} ${period}`)) }),
+    element: h('fieldset', { oninput: explain }, h('legend', {}, text(label)), ...rows.map(({ element }) => element), noHours),
+    get: () => ({ values: typed() }),
     set(/** @type {{ values: string[] }} */ { values }) {
       rows.forEach((row, index) => row.set(values.filter((line) => line.startsWith(DAYS[index])).map((line) => line.split(' ')[1])));
+      explain();
     },
+    describe: periodInWords,
+    doubt: (stored) => overnightQuestion(typed(), stored.values),
   };
 }

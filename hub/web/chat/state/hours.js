@@ -1,4 +1,4 @@
-// When a desk that is outside its opening hours opens again.
+// When a desk opens again that is outside its opening hours, or has a closed date.
 
 import { Signal } from '../core/signal.js';
 import { readOfSite } from './api.js';
@@ -13,13 +13,16 @@ export const hours = {
   changed: new Signal(),
   /** This is in seconds of Unix time. It is 0 while the desk is open. */
   opensAtS: appearance.opens_at_s ?? 0,
+  /** This is the notice of the closed date that keeps the desk shut. It is empty if there is none. */
+  closedNotice: appearance.closed_notice ?? '',
 };
 
 async function refresh() {
   const isAway = site.isAtDesk() && site.status.desk?.away;
-  const opensAtS = isAway ? (await readOfSite('appearance', site.status.site)).value?.opens_at_s ?? hours.opensAtS : 0;
-  if (opensAtS !== hours.opensAtS) {
-    hours.opensAtS = opensAtS;
+  const now = isAway ? (await readOfSite('appearance', site.status.site)).value : {};
+  const { opens_at_s: opensAtS = 0, closed_notice: closedNotice = '' } = now ?? {};
+  if (now && (opensAtS !== hours.opensAtS || closedNotice !== hours.closedNotice)) {
+    Object.assign(hours, { opensAtS, closedNotice });
     hours.changed.emit();
   }
 }

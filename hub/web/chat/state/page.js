@@ -20,7 +20,7 @@ import { lifetime } from './lifetime.js';
 const variablesOf = (source) => JSON.parse(source.getElementById('page-variables')?.textContent ?? '');
 const variables = variablesOf(document);
 
-/** @type {{ color?: string, theme?: string, logo?: string, opens_at_s?: number }} This is `Appearance` of `sites.proto`. */
+/** @type {{ color?: string, theme?: string, logo?: string, opens_at_s?: number, closed_notice?: string }} This is `Appearance` of `sites.proto`. */
 export const appearance = JSON.parse(document.getElementById('appearance')?.textContent ?? '{}');
 
 export const form = /** @type {HTMLFormElement} */ (document.getElementById('shout-form'));

@@ -54,16 +54,18 @@ function contactForm(id, more) {
 /** Returns the away notice. Outside the opening hours it says when the team is back, by the visitor's own clock. */
 function awayNotice() {
   const { desk, mail, has_conversation: hasConversation } = site.status;
-  const notice = desk?.away_notice || text('desk-away');
+  const notice = hours.closedNotice || desk?.away_notice || text('desk-away');
   if (!hours.opensAtS) {
     return [notice];
   }
   // British and American visitors share a language, but not their way of telling the time.
   const locale = navigator.languages.find((tag) => tag.split('-')[0] === page.language) ?? page.language;
-  const format = new Intl.DateTimeFormat(locale, { weekday: 'long', month: 'short', day: 'numeric', hour: 'numeric', minute: '2-digit' });
+  const back = new Date(1000 * hours.opensAtS);
+  const year = back.getFullYear() === new Date().getFullYear() ? undefined : 'numeric';
+  const format = new Intl.DateTimeFormat(locale, { weekday: 'long', year, month: 'short', day: 'numeric', hour: 'numeric', minute: '2-digit' });
   // Only somebody who has written can leave an address.
   const offer = mail?.available && !hasConversation ? [h('p', {}, text('desk-mail-offer'))] : [];
-  return [h('b', {}, text('desk-back', format.format(1000 * hours.opensAtS))), notice, ...offer];
+  return [h('b', {}, text('desk-back', format.format(back))), notice, ...offer];
 }
 
 function drawDesk() {
