@@ -5,6 +5,7 @@ import { h } from '../chat/view/dom.js';
 import { changeSettings, fetchSettings, uploadImage } from './api.js';
 import { attempt, button, card, field, hint, line } from './dom.js';
 import { settingsForm } from './fields.js';
+import { logoOf } from './logo.js';
 import { language, text } from './texts.js';
 
 /** @typedef {import('./api.js').Site} Site */
@@ -41,7 +42,7 @@ function previewPage(site, typed) {
  */
 function logoParts(site, stored, changed) {
   const image = h('img', { className: 'logo', alt: text('logo') });
-  const chooser = h('input', { type: 'file', accept: 'image/png, image/jpeg, image/webp, image/gif' });
+  const chooser = h('input', { type: 'file', accept: 'image/*' });
   const remove = button(text('remove'), () => save(''));
   const current = line(image, remove);
 
@@ -61,7 +62,7 @@ function logoParts(site, stored, changed) {
   chooser.onchange = () => attempt(async () => {
     const [file] = chooser.files ?? [];
     chooser.value = '';
-    return file ? save(await uploadImage(file)) : '';
+    return file ? save(await uploadImage(await logoOf(file))) : '';
   });
   show(stored);
   return [current, field('logo-file', chooser), hint(text('logo-hint'))];
@@ -70,14 +71,15 @@ function logoParts(site, stored, changed) {
 /** @type {import('./api.js').Panel} */
 export async function appearance(site) {
   const stored = await fetchSettings(site.id);
-  const preview = h('iframe', { title: text('preview'), className: 'preview' });
+  const preview = h('div', { className: 'preview-place' });
   const { form, typed } = settingsForm(site.id, stored, ['color', 'theme', 'position', 'button_text']);
   let timer = 0;
 
   function draw() {
     // The panel may have been drawn again around an edited form.
-    const shown = /** @type {HTMLIFrameElement | null} */ (form.closest('.beside')?.querySelector('.preview') ?? null) ?? preview;
-    shown.srcdoc = previewPage(site, typed());
+    const shown = form.closest('.beside')?.querySelector('.preview-place') ?? preview;
+    // A new page in the same frame would add an entry to the browser's history.
+    shown.replaceChildren(h('iframe', { title: text('preview'), className: 'preview', srcdoc: previewPage(site, typed()) }));
   }
 
   form.addEventListener('input', () => {
