@@ -12,7 +12,6 @@ import { outbox, sentNameOf } from './outbox.js';
 
 /**
  * @typedef {object} View This is what the page has only in memory.
- * @property {string} panel
  * @property {string[]} pictures
  * @property {string} [error] The page says this of an action that has failed.
  */

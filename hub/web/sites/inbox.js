@@ -1,6 +1,7 @@
 // The inbox: the conversations with visitors, open, done or found by a search, and what waits for a moderator.
 
 import { h } from '../chat/view/dom.js';
+import { pushAddress } from './address.js';
 import { collect, isRefusal } from './api.js';
 import { conversationView, toggleDone } from './conversation.js';
 import { attempt, button, hint, onSubmit } from './dom.js';
@@ -39,7 +40,7 @@ export class Inbox {
   note = Object.assign(hint(''), { role: 'status' });
   words = h('input', { type: 'search', dir: 'auto', maxLength: 100, enterKeyHint: 'search', placeholder: text('find'), ariaLabel: text('find') });
   more = Object.assign(button(text('find-more'), () => this.showMore()), { hidden: true });
-  buttons = FOLDERS.map((name) => button('', () => this.showList(name, '')));
+  buttons = FOLDERS.map((name) => button('', () => this.openFolder(name)));
   folders = moveByKeys(h('div', { role: 'toolbar', ariaLabel: text('inbox') }, ...this.buttons));
   side = h('div', { className: 'side' }, this.note, this.rows.element, this.more);
   unchosen = h('div', { className: 'conversation unchosen' }, hint(text('choose')), h('p', { className: 'hint keys' }, text('keys')));
@@ -50,7 +51,7 @@ export class Inbox {
    * @param {string[]} pictures These were on their way to that conversation when the page left another hub.
    */
   constructor(site, place, pictures) {
-    const find = () => this.showList(this.folder, this.words.value.trim());
+    const find = async () => (this.mayLeave() ? this.showList(this.folder, this.words.value.trim()) : undefined);
     const search = onSubmit(h('form', { role: 'search' }, this.words), find);
     this.words.oninput = () => !this.words.value && this.sought && attempt(find);
 
@@ -72,7 +73,7 @@ export class Inbox {
     const isModerating = this.folder === 'moderation' && !this.sought && !chosen;
     const pressed = this.buttons[FOLDERS.indexOf(this.folder)];
     this.current = chosen && conversationView(this.site, chosen, { refresh: () => this.reload(), close: () => this.close() });
-    window.history.replaceState(chosen && window.history.state, '', `#${this.site.id}/${chosen?.id ?? this.folder}`);
+    window.history.replaceState(chosen && window.history.state, '', `#${this.address()}`);
 
     this.buttons.forEach((one) => { one.ariaPressed = String(one === pressed && !this.sought); });
     setTabStop(this.folders, pressed);
@@ -123,12 +124,25 @@ export class Inbox {
    */
   async follow(place) {
     const folder = FOLDERS.find((name) => name === place) ?? this.folder;
-    if (folder !== this.folder) {
-      await this.showList(folder, '');
-    } else if (this.mayLeave()) {
+    if (!this.mayLeave()) {
+      window.history.pushState(ABOVE_LIST, '', `#${this.address()}`);
+    } else if (folder === this.folder) {
       await this.show(conversationAt(place));
     } else {
-      window.history.pushState(ABOVE_LIST, '', `#${this.site.id}/${this.current?.id}`);
+      await this.showList(folder, '');
+    }
+  }
+
+  /** Returns the address of what is shown. */
+  address() {
+    return `${this.site.id}/${this.current?.id ?? this.folder}`;
+  }
+
+  /** @param {typeof FOLDERS[number]} folder */
+  async openFolder(folder) {
+    if (this.mayLeave()) {
+      pushAddress(`${this.site.id}/${folder}`);
+      await this.showList(folder, '');
     }
   }
 
@@ -137,13 +151,11 @@ export class Inbox {
    * @param {string} sought
    */
   async showList(folder, sought) {
-    if (this.mayLeave()) {
-      Object.assign(this, { folder, sought, pages: 1 });
-      this.words.value = sought;
-      this.rows.draw(undefined, []);
-      this.place(null);
-      await this.reload();
-    }
+    Object.assign(this, { folder, sought, pages: 1 });
+    this.words.value = sought;
+    this.rows.draw(undefined, []);
+    this.place(null);
+    await this.reload();
   }
 
   showMore() {

@@ -1,4 +1,4 @@
-// A site's lists: its forums, members, bans and log.
+// A site's lists: its forums, members and bans.
 
 import { h, isolated } from '../chat/view/dom.js';
 import { ask } from './api.js';
@@ -53,13 +53,4 @@ export async function bans(site, redraw) {
     line(button(text('unban'), () => ask(site.id, { unban: { user_id: ban.user_id } }).then(redraw))),
   ];
   return [card('banned-people', ...await paged(site.id, 'bans', text('bans-empty'), render))];
-}
-
-/** @type {Panel} */
-export async function log(site) {
-  const list = await paged(site.id, 'log', text('log-empty'), (/** @type {{ at_s: number, actor: string, action: string, detail: string }} */ event) => [
-    hint(`${when(event.at_s)} · ${event.actor}`),
-    h('p', { className: 'text' }, h('code', {}, event.action), ' ', h('bdi', {}, event.detail)),
-  ]);
-  return [card('', hint(text('log-hint')), ...list)];
 }

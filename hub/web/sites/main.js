@@ -1,28 +1,31 @@
 // The page of sites' owners and moderators: logging in, making a site, and choosing a site and one of its panels.
 
+import { isAddress } from '../chat/core/people.js';
 import { hasUnsent, sendLogouts, waitingLogouts } from '../chat/state/departure.js';
 import { every, lifetime, listen } from '../chat/state/lifetime.js';
 import { store } from '../chat/state/store.js';
 import { body, h, inputById } from '../chat/view/dom.js';
+import { pushAddress, readAddress, replaceAddress } from './address.js';
 import { alertChoices, alertOfNews, waitingIn } from './alerts.js';
 import { ask, collect, failed, fetchSettings, isRefusal, script } from './api.js';
 import { appearance } from './appearance.js';
 import { showLapsed, showUnsent } from './banners.js';
 import { checklist, stepsLeft } from './checklist.js';
 import { hasOwnPassword, noteOwnPassword } from './choices.js';
-import { attempt, button, onSubmit } from './dom.js';
+import { afterOutage, attempt, button, onSubmit, showReachable } from './dom.js';
 import { embed } from './embed.js';
 import { failover } from './failover.js';
 import { takeHandover } from './handover.js';
 import { Inbox } from './inbox.js';
 import { accept, acceptWithNewAccount, invitation } from './invitation.js';
-import { bans, forums, log, members } from './lists.js';
+import { bans, forums, members } from './lists.js';
 import { live } from './live.js';
+import { log } from './log.js';
 import { badge, drawTabs, panelsOf, showCount } from './navigation.js';
 import { notifications, warnings } from './notifications.js';
 import { outbox } from './outbox.js';
 import { fetchProfile, person, sendPassword } from './person.js';
-import { nameForm } from './profile.js';
+import { nameForm, openPasswordDialog } from './profile.js';
 import { forgetDevice, lapsed, ownDevice } from './push.js';
 import { replies } from './replies.js';
 import { settings } from './settings.js';
@@ -33,12 +36,14 @@ import { hasUnsaved, mayDiscard, replacePanel } from './unsaved.js';
 /** @typedef {import('./api.js').Site} Site */
 
 const NEW = 'new';
+const PASSWORD_MIN = 8;
 /** Without a site there is no stream that would end with the session, so the page asks this often. */
 const CHECK_EVERY_MS = 5000;
 /** @type {Record<string, import('./api.js').Panel>} */
 const PANELS = { forums, members, bans, replies, appearance, embed, notifications, settings, team, bots, log };
 
-let [shownSite, panel] = ['', ''];
+let shownSite = '';
+let shownPanel = '';
 let [draws, looks] = [0, 0];
 /** @type {Inbox | null} While it is shown. */
 let inbox = null;
@@ -46,6 +51,10 @@ let inbox = null;
 let pictures = [];
 /** The last drawing of the page has not finished, perhaps because the hub was away. */
 let isOutdated = true;
+/** The navigation reminds of steps of the checklist. */
+let hasStepsLeft = false;
+/** The server has a mail server. */
+let sendsMail = false;
 
 const mayLeave = () => (inbox?.mayLeave() ?? true) && mayDiscard();
 
@@ -95,13 +104,28 @@ async function refreshCounts() {
   }
 }
 
+/**
+ * Returns the password that the dashboard has passed on, while it is still this person's.
+ * @param {import('./person.js').Profile} profile
+ */
+function handedOverTo({ email }) {
+  const { credentials } = person.handover;
+  return credentials?.email.toLowerCase() === email && !hasOwnPassword(email) ? credentials.password : '';
+}
+
 /** @param {import('./person.js').Profile} profile */
 function showProfile(profile) {
   // Drawing the inbox again would close its conversation.
-  const saved = async () => (inbox ? showProfile(await fetchProfile()) : draw());
+  const saved = async () => (inbox ? showProfile((await refreshSteps()).profile) : draw());
   inputById('who').textContent = profile.name || profile.email;
   inputById('own-address').textContent = profile.email;
   inputById('own-name').replaceChildren(nameForm(profile, saved));
+  inputById('new-password').onclick = () => {
+    // The dialog returns the focus to where it was, which must not be in the closed menu.
+    inputById('account').toggleAttribute('open', false);
+    inputById('account').querySelector('summary')?.focus();
+    openPasswordDialog(profile, handedOverTo(profile), saved);
+  };
   const count = body.querySelectorAll('#notices .warning:not(:empty)').length;
   inputById('notices').firstElementChild?.replaceChildren(`${text('notices')} (${count})`);
   show({ notices: count });
@@ -110,30 +134,52 @@ function showProfile(profile) {
 /** @param {string} name */
 async function openPanel(name) {
   if (mayLeave()) {
-    panel = name;
+    // The inbox's own tab leaves its conversation open.
+    if (name !== 'inbox' || !inbox || isOutdated) {
+      pushAddress(`${shownSite}/${name}`);
+    }
     await draw();
     window.scrollTo(0, 0);
   }
 }
 
 /**
- * Returns what the checklist is about. The rest of the page works without the site's settings.
+ * Returns what the checklist is about.
  * @param {Site} site
  * @param {import('./person.js').Profile} profile
+ * @param {import('./api.js').AllSettings | null} stored
  */
-async function standingOf(site, profile) {
-  const stored = await fetchSettings(site.id).catch(() => null);
+function standingOf(site, profile, stored) {
   return { site, profile, hasOwnLook: Boolean(stored?.color || stored?.logo || stored?.button_text) };
 }
 
-/** @param {import('./checklist.js').Standing} standing */
-function contentOf(standing) {
+/** @param {import('./checklist.js').Standing | undefined} standing */
+function showStepsLeft(standing) {
+  const count = standing ? stepsLeft(standing) : 0;
+  hasStepsLeft = count > 0;
+  showCount('setup', count);
+}
+
+/** Asks again what the checklist is about, because a step can be done elsewhere: by a first message, or by the link in a mail. */
+async function refreshSteps() {
+  const id = shownSite;
+  const [profile, shown, device, stored] = await Promise.all([fetchProfile(), ask(id, { show: {} }), ownDevice(id), fetchSettings(id)]);
+  const standing = standingOf({ ...shown.sites[0], sendsMail, device }, profile, stored);
+  if (id === shownSite) {
+    showStepsLeft(standing);
+  }
+  return standing;
+}
+
+/**
+ * @param {string} panel
+ * @param {import('./checklist.js').Standing} standing
+ */
+function contentOf(panel, standing) {
   if (panel !== 'setup') {
     return PANELS[panel]?.(standing.site, draw) ?? [];
   }
-  const handedOver = person.handover.credentials;
-  const isTheirs = handedOver?.email.toLowerCase() === standing.profile.email && !hasOwnPassword(standing.profile.email);
-  return checklist(standing, { redraw: draw, open: openPanel, handedOver: (isTheirs && handedOver?.password) || '' });
+  return checklist(standing, { redraw: draw, open: openPanel, look: refreshSteps, handedOver: handedOverTo(standing.profile) });
 }
 
 /** Says above the log-in form what its person is invited to, and suggests the address that the operator has named. */
@@ -148,26 +194,36 @@ async function draw() {
   isOutdated = true;
   const [profile, { items, reply: listed }] = await Promise.all([fetchProfile(), listSites()]);
   const [{ email }, sites, mayCreate] = [profile, /** @type {Site[]} */ (items), listed.policy.enabled && listed.policy.creators !== 'operator'];
-  const [wanted, place = ''] = window.location.hash.slice(1).split('/');
+  const { site: wanted, place: wantedPlace } = readAddress();
+  sendsMail = listed.sends_mail;
   const { id = '', counts = null } = (wanted === NEW ? null : sites.find((one) => one.id === wanted) ?? sites[0]) ?? {};
   const [shown, devices] = await Promise.all([id ? ask(id, { show: {} }) : undefined, Promise.all(sites.map((one) => ownDevice(one.id)))]);
   /** @type {Site | undefined} */
-  const site = shown && { ...shown.sites[0], sendsMail: listed.sends_mail, device: devices[sites.findIndex((one) => one.id === id)] };
+  const site = shown && { ...shown.sites[0], sendsMail, device: devices[sites.findIndex((one) => one.id === id)] };
   // Somebody else's session may have lapsed here without a log-out.
   await (email && forgetDevice((other) => !sites.some((one) => one.id === other)));
   const names = panelsOf(site);
+  // The address may name a site that is gone, or is somebody else's.
+  const place = id === wanted ? wantedPlace : '';
   const isNewSite = site && !site.forums && !site.inbox && !place;
-  panel = names.includes(panel) ? panel : isNewSite ? 'setup' : 'inbox';
-  const standing = site && await standingOf(site, profile);
-  const content = standing ? await contentOf(standing) : [];
+  const panel = names.includes(place) ? place : isNewSite ? 'setup' : 'inbox';
+  // The rest of the page works without the site's settings.
+  const standing = site && standingOf(site, profile, await fetchSettings(id).catch(() => null));
+  const content = standing ? await contentOf(panel, standing) : [];
   const notices = site && panel === 'inbox' ? await warnings(site, draw) : [];
   if (number !== draws || lifetime.hasEnded()) {
     return;
   }
   [shownSite, looks] = [id, looks + 1];
+  shownPanel = panel;
   isOutdated = false;
   failover.settle();
-  inbox = site && panel === 'inbox' ? new Inbox(site, place || (!counts?.open && counts?.moderation ? 'moderation' : ''), pictures.splice(0)) : null;
+  const firstFolder = !counts?.open && counts?.moderation ? 'moderation' : 'open';
+  inbox = site && panel === 'inbox' ? new Inbox(site, place && place !== 'inbox' ? place : firstFolder, pictures.splice(0)) : null;
+  // The inbox writes its own address.
+  if (site && !inbox) {
+    replaceAddress(`${id}/${panel}`);
+  }
   outbox.wake();
   inputById('warnings').replaceChildren(...notices);
   showInvitation();
@@ -179,34 +235,36 @@ async function draw() {
   inputById('site').value = id || NEW;
   inputById('heading').textContent = text(site ? panel : 'title');
   drawTabs(names, panel, openPanel);
-  showCount('setup', standing ? stepsLeft(standing) : 0);
+  showStepsLeft(standing);
   showCounts(sites);
   replacePanel(inputById('panel'), inbox ? [inbox.element] : content, `${id}/${panel}`);
   live.follow(id);
   await inbox?.refresh();
 }
 
-/** @param {string} id */
-async function choose(id) {
+/**
+ * @param {string} address It names a site, and may name a place in it.
+ * @param {(address: string) => void} [setAddress]
+ */
+async function choose(address, setAddress = pushAddress) {
   if (!mayLeave()) {
     inputById('site').value = shownSite;
     return;
   }
-  window.history.replaceState(null, '', `#${id}`);
-  panel = '';
+  setAddress(address);
   await draw();
 }
 
 /** Draws the page, and accepts an invitation once somebody is logged in. */
-async function enter(wantedPanel = '') {
+async function enter() {
   const invited = invitation();
-  panel = wantedPanel;
   await draw();
   if (!invited || inputById('account').hidden) {
     return '';
   }
   const outcome = await accept(invited, (await fetchProfile()).email);
-  await choose(invited.place);
+  // The invitation's token must not stay in the browser's history.
+  await choose(invited.place, replaceAddress);
   return outcome;
 }
 
@@ -222,6 +280,17 @@ function guestAnswer(hasUsedForm) {
 }
 
 /**
+ * The hub does not say why it has refused a login.
+ * @param {import('./handover.js').Credentials} credentials
+ */
+function loginRefusal({ email, password }) {
+  if (!isAddress(email)) {
+    return text('bad-address');
+  }
+  return [...password].length < PASSWORD_MIN ? text('short-password', PASSWORD_MIN) : text('wrong-password');
+}
+
+/**
  * Logs in, and ends the run.
  * @param {import('./handover.js').Credentials} credentials
  * @param {'typed' | 'invited' | 'handed-over'} source An invited owner has just made the account.
@@ -230,7 +299,7 @@ async function logIn(credentials, source) {
   const { email, password } = credentials;
   const answer = await sendPassword({ 'email-opt': email, 'pd': password, 'leave_guest': guestAnswer(source !== 'handed-over') });
   if (!/LOGGED_IN|NEW_USER,/.test(answer)) {
-    throw new Error(text('short-password', 8));
+    throw new Error(loginRefusal(credentials));
   }
   if (source === 'handed-over') {
     person.enter(email, { credentials });
@@ -252,7 +321,7 @@ async function takeAddress(credentials, refusal) {
   if (!invited || invited.owner !== credentials.email.toLowerCase() || !await acceptWithNewAccount(invited, credentials.password)) {
     throw refusal;
   }
-  window.history.replaceState(null, '', `#${invited.place}`);
+  replaceAddress(invited.place);
   await logIn(credentials, 'invited');
 }
 
@@ -263,6 +332,9 @@ onSubmit(inputById('login'), () => {
 inputById('forgot').onclick = () => attempt(async () => {
   if (!inputById('email').reportValidity()) {
     return '';
+  }
+  if (!isAddress(inputById('email').value)) {
+    throw new Error(text('bad-address'));
   }
   return JSON.parse((await script('clear-pass-phone.php', { email: inputById('email').value.trim(), lang: language })).replace(/^\((.*)\)$/s, '$1'));
 });
@@ -299,7 +371,7 @@ onSubmit(inputById('create'), async () => {
   const [name, origin] = [inputById('new-name'), inputById('new-origin')];
   const { sites } = await ask('', { create: { name: name.value, origins: origin.value.split(/[\s,]+/), desk: inputById('new-desk').checked } });
   name.value = origin.value = '';
-  await choose(sites[0].id);
+  await choose(sites[0].id, replaceAddress);
 });
 
 outbox.isOpen = (id) => inbox?.current?.id === id && Boolean(inbox.current.chat());
@@ -311,11 +383,11 @@ lapsed.changed.on(() => showLapsed(draw));
 
 async function packView() {
   // What was typed into a form would be gone on another hub, and nobody would learn that an action which is under way has failed.
-  if (hasUnsaved() || body.querySelector('#panel [aria-busy=true]') || inbox?.current?.chat()?.hasUnstoredMessage()) {
+  if (hasUnsaved() || body.querySelector(':is(#panel, dialog) [aria-busy=true]') || inbox?.current?.chat()?.hasUnstoredMessage()) {
     return null;
   }
   const error = isOutdated ? '' : body.querySelector('#said.error')?.textContent ?? '';
-  const view = { panel, error, pictures: await inbox?.current?.chat()?.packPictures() ?? pictures };
+  const view = { error: afterOutage(error), pictures: await inbox?.current?.chat()?.packPictures() ?? pictures };
   // A conversation stores its draft as it goes.
   inputById('panel').replaceChildren(text('moving'));
   return view;
@@ -326,6 +398,7 @@ const refreshQuietly = () => Promise.all([refreshCounts(), inbox?.refresh()]).ca
 live.changed.on(refreshQuietly);
 // Of the other sites, the stream tells only of unanswered conversations. Held messages and reports are asked for.
 live.idle.on(() => refreshCounts().catch(() => {}));
+live.idle.on(() => hasStepsLeft && !document.hidden && refreshSteps().catch(() => {}));
 live.connected.on((isConnected) => (isConnected ? show({ offline: false }) : failed.emit()));
 // A stream ends with its session.
 live.connected.on((isConnected) => isConnected || person.check());
@@ -335,20 +408,23 @@ failover.lost.on(() => show({ offline: true }));
 // Without a stream, each failed attempt to open one leads here, so the inbox stays current.
 failover.restored.on(() => {
   show({ offline: false });
+  showReachable();
   // An open conversation stays.
-  return isOutdated && !inbox?.current ? attempt(() => enter(panel)) : refreshQuietly();
+  return isOutdated && !inbox?.current ? attempt(enter) : refreshQuietly();
 });
 listen(document, 'visibilitychange', () => document.hidden || Promise.all([refreshQuietly(), shownSite && ownDevice(shownSite)]));
 listen(window, 'hashchange', () => attempt(async () => {
-  const [site, place] = window.location.hash.slice(1).split('/');
-  if (inbox && site === shownSite && place) {
+  const { site, place } = readAddress();
+  const isPanel = place === 'setup' || place in PANELS;
+  // A drawing that is under way would replace the inbox.
+  if (inbox && !isOutdated && site === shownSite && place && !isPanel) {
     return inbox.follow(place);
   }
   if (mayLeave()) {
     return enter();
   }
   // The next drawing would follow the address.
-  window.history.replaceState(null, '', `#${shownSite}`);
+  pushAddress(inbox?.address() ?? `${shownSite}/${shownPanel}`);
   return '';
 }));
 if (navigator.serviceWorker) {
@@ -369,7 +445,7 @@ async function start() {
   const handedOver = await takeHandover(async () => (await fetchProfile()).email);
   // The password may have been changed since, and then the page shows its login form.
   const refusal = handedOver && await logIn(handedOver, 'handed-over').then(() => '', (error) => error.message);
-  const outcome = await enter(brought?.panel);
+  const outcome = await enter();
   if (brought?.error) {
     throw new Error(brought.error);
   }

@@ -68,8 +68,8 @@ export function drawTabs(names, current, open) {
 
   const chosen = tabs[names.indexOf(current)];
   setTabStop(bar, chosen);
-  // On a phone, the row is wider than the screen.
-  chosen?.scrollIntoView({ block: 'nearest', inline: 'nearest' });
+  // On a phone, the row is wider than the screen. The tab goes into its middle, because counts still widen the others.
+  chosen?.scrollIntoView({ block: 'nearest', inline: 'center' });
   if (hadFocus) {
     chosen?.focus();
   }

@@ -5,6 +5,7 @@ import { store } from '../chat/state/store.js';
 import { h } from '../chat/view/dom.js';
 import { currentSession, script } from './api.js';
 import { noteOwnPassword } from './choices.js';
+import { closeDialog, openDialog } from './dialog.js';
 import { field, line, onSubmit, submit } from './dom.js';
 import { person, sendPassword } from './person.js';
 import { language, text } from './texts.js';
@@ -50,4 +51,16 @@ export function passwordForm({ email }, handedOver, saved) {
     await saved();
     return text('saved');
   });
+}
+
+/**
+ * @param {Profile} profile
+ * @param {string} handedOver This is the current password if the dashboard has passed it on, and otherwise empty.
+ * @param {() => Promise<void>} saved
+ */
+export function openPasswordDialog(profile, handedOver, saved) {
+  openDialog(text('password-menu'), passwordForm(profile, handedOver, () => {
+    closeDialog();
+    return saved();
+  }));
 }
