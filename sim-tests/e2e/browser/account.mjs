@@ -16,6 +16,10 @@ export default async (person, { email }) => {
 
   await away.open(2);
   await away.place.locator('#settings-open').click();
+  await away.place.locator('#email-opt').fill('ann@example,org');
+  await away.place.locator('#pd').fill('a guess');
+  await away.place.locator('#pd').press('Enter');
+  await away.place.locator('#settings-said').filter({ hasText: 'not an e-mail address' }).waitFor();
   await away.place.locator('#email-opt').fill(email('ann'));
   await away.place.locator('#pd').fill('a guess');
   await away.place.locator('#pd').press('Enter');

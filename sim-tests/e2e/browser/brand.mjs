@@ -11,10 +11,12 @@ import { until } from './shop.mjs';
 
 const { SCREENSHOTS } = process.env;
 const OWNER = 'owner@example.org';
+const SECOND_PASSWORD = 'another long password';
 /** The owner's texts have markup, except in pictures for the manual. */
 const [NAME, BUTTON] = SCREENSHOTS ? ['Mill Lane Bakery', 'Ask us'] : ['Bakery </script>', 'Ask <b>us</b>'];
 const [WIDE, PHONE] = [{ width: 1280, height: 800 }, { width: 390, height: 800 }];
 const LOOKS = SCREENSHOTS ? [[PHONE, 'dark'], [PHONE, 'light'], [WIDE, 'dark'], [WIDE, 'light']] : [[PHONE, 'dark'], [WIDE, 'light']];
+const HOLIDAY = SCREENSHOTS ? 'We are on holiday.' : 'We are <b>on holiday</b>.';
 const YELLOW = 'rgb(255, 204, 0)';
 const ANSWER = `Yes, we ship. ${'Parcels leave our shop on each working day. '.repeat(5)}Your code is 4711.`;
 
@@ -87,6 +89,12 @@ async function getsTheSiteWithOneClick(link) {
   await dashboard.close();
   await isFine(page, 'checklist');
 
+  // A step that is done elsewhere is ticked without a change of tab.
+  const site = /data-site="(\w+)"/.exec(line)[1];
+  server.hubctl('site', 'set', site, '--button-text', 'Chat');
+  await page.locator('#step-appearance.done').waitFor();
+  assert.equal(await page.locator('#tabs [value=setup] .count').innerText(), '4');
+
   await page.getByText('Choose your own password').click();
   await page.getByLabel('New password').fill('correct horse');
   await saves(page, 'New password');
@@ -94,7 +102,7 @@ async function getsTheSiteWithOneClick(link) {
   const session = await clientOf(server.url).account(OWNER);
   await tab(page, 'inbox');
   assert.equal(await page.locator('.warning:visible').count(), 0);
-  return { page, line, session, site: /data-site="(\w+)"/.exec(line)[1] };
+  return { page, line, session, site };
 }
 
 async function aStrangersPageLogsNobodyIn({ site }) {
@@ -111,6 +119,10 @@ async function aStrangersPageLogsNobodyIn({ site }) {
   await dialog.dismiss();
   await dialog.page().locator('#login').waitFor();
   await isFine(dialog.page(), 'login');
+  await dialog.page().locator('#email').fill('eve@example,org');
+  await dialog.page().locator('#password').fill('her password');
+  await dialog.page().locator('#password').press('Enter');
+  await dialog.page().locator('#said.error').getByText('not an e-mail address').waitFor();
   await page.context().close();
 }
 
@@ -168,8 +180,20 @@ async function losesNothingTyped({ page, site }) {
 /** The desk is open on one day only, which is two days ahead. */
 async function setsHours({ page, site }) {
   const day = new Intl.DateTimeFormat('en', { weekday: 'long', timeZone: 'Europe/Berlin' }).format(Date.now() + 2 * 86_400_000);
+  await page.getByText('No day is ticked').waitFor();
+  await isFine(page, 'no-hours');
   await page.getByRole('checkbox', { name: day }).check();
+  await page.getByText('No day is ticked').waitFor({ state: 'detached' });
   assert.equal(await page.getByLabel('Time zone').inputValue(), await page.evaluate(() => Intl.DateTimeFormat().resolvedOptions().timeZone));
+  await page.getByLabel('Time zone').selectOption('Europe/Kyiv');
+  await page.getByLabel(`${day}: until`).fill('05:00');
+  await page.getByText('This ends on the next day, after 20 hours.').waitFor();
+  const save = () => page.getByLabel(`${day}: until`).press('Enter');
+  assert.match(await isAsked(page, save, false), /09:00–05:00. ends on the next day/);
+  assert.deepEqual(stored(site).hours.values, []);
+  await isAsked(page, () => saves(page, 'Time zone'), true);
+  assert.equal(stored(site).time_zone, 'Europe/Kyiv');
+
   await page.getByLabel('Time zone').selectOption('Europe/Berlin');
   await page.getByLabel(`${day}: until`).fill('12:00');
   await page.getByLabel(`${day}: add a period`).click();
@@ -182,18 +206,66 @@ async function setsHours({ page, site }) {
   return day;
 }
 
+/** The desk closes from yesterday until next year, so visitors are told the year in which it opens again. */
+async function closesForAHoliday({ page, site, line, session }) {
+  const closedDates = async () => (await clientOf(server.url).api(session, `settings?site=${site}`)).closed_dates.values;
+  const yesterday = new Date(Date.now() - 86_400_000).toISOString().slice(0, 10);
+  const nextYear = new Date().getFullYear() + 1;
+  await tab(page, 'settings');
+  await page.getByRole('button', { name: 'Add a closed date' }).click();
+  await page.getByLabel('First day').fill('2020-12-24');
+  await page.getByRole('button', { name: 'Add a closed date' }).click();
+  await page.getByLabel('First day').last().fill(yesterday);
+  await page.getByLabel('Last day').last().fill(`${nextYear}-01-10`);
+  await page.getByLabel('Notice (optional)').last().fill(HOLIDAY);
+  await saves(page, 'Time zone');
+  assert.deepEqual(await closedDates(), ['2020-12-24', `${yesterday}..${nextYear}-01-10 ${HOLIDAY}`]);
+  await isFine(page, 'closed-dates');
+
+  const visitor = await person({ timezoneId: 'Europe/Berlin' });
+  await visitor.goto(shopPage(line));
+  await visitor.locator('.opener').click();
+  const away = visitor.frameLocator('iframe').locator('#away');
+  await away.getByText(HOLIDAY).waitFor();
+  assert.match(await away.innerText(), new RegExp(`We are back on \\w+,? 1[1-7] Jan ${nextYear}`));
+  assert.doesNotMatch(await away.innerText(), /We are baking/);
+  await isFine(visitor, 'holiday');
+  await visitor.context().close();
+
+  await page.getByRole('button', { name: 'Remove this closed date' }).last().click();
+  await saves(page, 'Time zone');
+  assert.deepEqual(await closedDates(), ['2020-12-24']);
+}
+
+/** Resolves with the difference between the brightest and the darkest pixel of the logo that the hub has made of a file. */
+async function contrastOfLogo(page, file) {
+  await page.locator('#said').evaluate((said) => said.replaceChildren());
+  await page.getByLabel('Choose a picture').setInputFiles(file);
+  await page.locator('#said').getByText('Saved.').waitFor();
+  return page.locator('img.logo').evaluate(async (image) => {
+    await image.decode();
+    const pen = new OffscreenCanvas(64, 32).getContext('2d');
+    pen.drawImage(image, 0, 0, 64, 32);
+    const greens = pen.getImageData(0, 0, 64, 32).data.filter((_, at) => at % 4 === 1);
+    return Math.max(...greens) - Math.min(...greens);
+  });
+}
+
 async function choosesALook({ page }) {
   await tab(page, 'appearance');
+  const entries = await page.evaluate(() => window.history.length);
   const preview = page.frameLocator('.preview');
   const chooser = page.getByLabel('Choose a picture');
   await chooser.setInputFiles({ name: 'logo.png', mimeType: 'image/png', buffer: Buffer.from('<svg onload="alert(1)"/>') });
   await page.locator('#said.error').getByText('not a picture').waitFor();
+  const drawing = '<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 900 300"><circle cx="450" cy="150" r="40" fill="white"/></svg>';
+  assert.ok(await contrastOfLogo(page, { name: 'white.svg', mimeType: 'image/svg+xml', buffer: Buffer.from(drawing) }) > 150);
   const png = await page.evaluate(() => {
     const pen = Object.assign(document.createElement('canvas'), { width: 400, height: 400 }).getContext('2d');
     Object.assign(pen, { fillStyle: '#8a4b08', font: 'bold 340px serif' }).fillText('B', 80, 320);
     return pen.canvas.toDataURL().split(',')[1];
   });
-  await chooser.setInputFiles({ name: 'logo.png', mimeType: 'image/png', buffer: Buffer.from(png, 'base64') });
+  assert.ok(await contrastOfLogo(page, { name: 'logo.png', mimeType: 'image/png', buffer: Buffer.from(png, 'base64') }) > 150);
   await preview.frameLocator('#chat iframe').locator('#logo').waitFor();
 
   await page.getByLabel('Colour').fill('#ffcc00');
@@ -202,8 +274,8 @@ async function choosesALook({ page }) {
   const opener = preview.locator('.left .opener').getByText(BUTTON).locator('..');
   assert.equal(await styleOf(opener, 'backgroundColor'), YELLOW);
   await saves(page, 'Colour');
+  assert.equal(await page.evaluate(() => window.history.length), entries, 'the preview adds nothing to the history');
   await page.reload();
-  await tab(page, 'appearance');
   assert.equal(await page.getByLabel('Colour').inputValue(), '#ffcc00');
   await preview.frameLocator('#chat iframe').getByText('Good morning!').waitFor();
   await isFine(page, 'appearance');
@@ -211,6 +283,7 @@ async function choosesALook({ page }) {
 
 async function savesReplies({ page, site }) {
   server.hubctl('site', 'set', site, '--saved-reply', 'shop=We are at <b>Mill Lane 7</b>.');
+  server.hubctl('site', 'set', site, '--saved-reply', 'hi=Hello {customer}, we sell by the kg. {me}');
   await tab(page, 'replies');
   await page.getByLabel('Shortcut').fill('/Shipping');
   await page.getByLabel('Text', { exact: true }).fill(ANSWER);
@@ -294,6 +367,71 @@ async function answersFromTheKeyboard({ page }, visitor) {
   await chat.locator('#message').fill(`Again: ${ANSWER}`);
   await page.keyboard.press('Enter');
   await opened.locator('#news').getByText(/Again: .*4711/).waitFor({ state: 'attached' });
+
+  // One saved reply has the word "kg", and its shortcut begins with "h".
+  for (const answer of ['It costs 9 EUR /kg', 'Baking costs 20 EUR /h']) {
+    await chat.locator('#message').fill(answer);
+    await chat.getByRole('option', { name: '/hi' }).waitFor();
+    await page.keyboard.press('Enter');
+    await opened.locator('#messages').getByText(answer).waitFor();
+  }
+  await chat.locator('#message').fill('Oh! /h');
+  await page.keyboard.press('ArrowDown');
+  await page.keyboard.press('Enter');
+  assert.match(await chat.locator('#message').inputValue(), /^Oh! Hello, we sell by the kg\. .*Bakery/, 'neither of them has a name');
+  await chat.locator('#message').fill('');
+}
+
+/** Each page has its address. The owner begins in a conversation. */
+async function reloadsAndGoesBack({ page, site }) {
+  const isAt = (name) => page.locator(`#tabs [value=${name}][aria-current]`).waitFor();
+  const conversation = page.url();
+  await tab(page, 'team');
+  await tab(page, 'replies');
+  assert.equal(new URL(page.url()).hash, `#${site}/replies`);
+  await page.reload();
+  await isAt('replies');
+
+  await page.getByLabel('Shortcut').fill('unsaved');
+  await isAsked(page, () => page.evaluate(() => window.history.back()), false);
+  await page.waitForURL(/replies$/);
+  await isAsked(page, () => page.evaluate(() => window.history.back()), true);
+  await isAt('team');
+  await page.goBack();
+  await page.frameLocator('.conversation iframe').getByText('Do you ship?').first().waitFor();
+  assert.equal(page.url(), conversation);
+
+  await page.getByRole('button', { name: 'Done (0)' }).click();
+  await page.reload();
+  await page.getByRole('button', { name: 'Done (0)', pressed: true }).waitFor();
+  await page.goBack();
+  await page.locator('.conversation iframe').waitFor();
+}
+
+async function changesThePassword({ page }) {
+  await page.locator('#account summary').click();
+  await page.getByRole('button', { name: 'Change password' }).click();
+  await page.getByLabel('Current password').fill('not the password');
+  await page.getByLabel('New password').fill(SECOND_PASSWORD);
+  await page.keyboard.press('Enter');
+  await page.locator('dialog').getByText('That is not the password.').waitFor();
+  await isFine(page, 'password');
+  await page.getByLabel('Current password').fill('correct horse');
+  await saves(page, 'New password');
+  assert.equal(await page.locator('dialog[open]').count(), 0);
+}
+
+async function readsTheLog({ page, site }) {
+  server.hubctl('site', 'set', site, '--mail-delay', '10');
+  await tab(page, 'log');
+  const log = (await page.locator('#panel').innerText()).replace(/[\u2068\u2069]/g, '');
+  const lines = [
+    'Wait before a mail: from 1 minute to 10 seconds', 'Only people with an account write: from off to on', 'Logo: from nothing to a picture',
+    'Position: from Bottom right to Bottom left', 'Greeting: from nothing to “Good morning!”', 'Made a new key for single sign-on',
+  ];
+  assert.deepEqual(lines.filter((one) => !log.includes(one)), [], log);
+  assert.doesNotMatch(log, /\w_\w|→|undefined/);
+  await isFine(page, 'log');
 }
 
 async function aSecondBrandFollowsItsPage({ session }) {
@@ -339,7 +477,11 @@ try {
   await choosesALook(owner);
   await savesReplies(owner);
   await answersFromTheKeyboard(owner, await asksOutsideTheHours(owner, day));
+  await reloadsAndGoesBack(owner);
+  await closesForAHoliday(owner);
+  await readsTheLog(owner);
   await aSecondBrandFollowsItsPage(owner);
+  await changesThePassword(owner);
   assert.equal(server.mails.length, 1);
   assert.deepEqual(errors, []);
 } finally {

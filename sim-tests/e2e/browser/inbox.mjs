@@ -28,6 +28,7 @@ export async function openShop() {
   const sites = [];
   for (const [name, desk] of [['Mill Lane Tea', true], ['Tea Club', false]]) {
     const [site] = (await api(olga, 'site', { action: { create: { name, desk } } })).sites;
+    site.owner = olga;
     site.act = (action, session = olga) => api(session, 'site', { site: site.id, action });
     await site.act({ configure: { name, origins: ['https://tea.example'], allow_floods: true } });
     await site.act({ accept_invitation: { token: (await site.act({ invite_moderator: {} })).token } }, max);
@@ -370,6 +371,36 @@ async function marksDoneRightAfterAnswering({ olga, desk }) {
   await row.waitFor({ state: 'detached' });
 }
 
+async function greetsAndBans({ olga, desk }) {
+  const { page } = olga;
+  const kim = await customer(desk, '**Kim**');
+  await kim.writes('Your tea is awful');
+  await api(desk.owner, 'settings', { site: desk.id, settings: { saved_replies: [{ shortcut: 'hi', text: 'Hello {customer}, this is {me}.' }] } }, 'PATCH');
+  await opens(olga, 'awful');
+  await olga.fills('/hi');
+  await olga.place.getByRole('option').waitFor();
+  await olga.place.locator('#message').press('Enter');
+  assert.equal(await draftOf(olga), 'Hello Kim, this is Olga.');
+
+  const dialog = page.getByRole('dialog');
+  await page.getByLabel('More options').click();
+  await page.getByRole('button', { name: 'Ban…' }).click();
+  await dialog.getByText('Others who write from that address').waitFor();
+  await isFine(olga, 'ban');
+  await dialog.getByLabel('Length of a ban').selectOption({ label: '1 hour' });
+  await dialog.getByLabel('Also everybody at their network address').uncheck();
+  await dialog.getByRole('button', { name: 'Ban', exact: true }).click();
+  await page.locator('.conversation iframe').waitFor({ state: 'detached' });
+  const { bans: [ban] } = await desk.act({ list_bans: {} });
+  assert.ok(!ban.address && !ban.mute && Math.abs(ban.until_s - Date.now() / 1000 - 3600) < 600, JSON.stringify(ban));
+  assert.equal((await kim.reads()).length, 1, 'nothing is deleted');
+
+  await page.locator('#tabs [value=log]').click();
+  await page.locator('#panel li').filter({ hasText: /Banned a person.*Kim.*\(user \d+\) · 1 hour$/ }).waitFor();
+  await page.goBack();
+  await page.locator('.inbox').waitFor();
+}
+
 async function readsArabic({ olga, desk }) {
   const { page } = olga;
   await page.setViewportSize(DESKTOP);
@@ -393,7 +424,7 @@ export default async (person) => {
   await logsIn(day.olga, OLGA, `#${desk.id}`);
   const parts = [
     answersInTheChat, sharesAConversation, knowsWhoWrites, keepsDrafts, searches, hearsOfOtherSites, answersInAPublicChat, readsOnlyWhatIsOnScreen,
-    answersOnABadLine, usesKeysAndAPhone, marksDoneRightAfterAnswering, readsArabic,
+    answersOnABadLine, usesKeysAndAPhone, marksDoneRightAfterAnswering, greetsAndBans, readsArabic,
   ];
   for (const part of parts) {
     await part(day);

@@ -91,6 +91,7 @@ async function moderatesOnABadLine({ olga, desk, club }) {
   await item.getByRole('button', { name: 'Delete this message' }).click();
   await page.locator('#said.error').filter({ hasText: 'Try again' }).waitFor();
   await page.unroute(MESSAGES);
+  await page.locator('#said').filter({ hasText: /^The connection is back/ }).waitFor();
   await item.getByRole('button', { name: 'Delete this message' }).click();
   await item.waitFor({ state: 'detached' });
   assert.ok(!(await api('', `messages?forum=${forum}`)).messages.some((message) => message.id === id));

@@ -28,6 +28,8 @@ export default async (person, { email }) => {
 
   await press('Team');
   await press('Invite a moderator');
+  await press('Copy');
+  await page.locator('#said').filter({ hasText: /Copied|copy it now/ }).waitFor();
   const cleo = await person('Cleo');
   await cleo.page.goto(await page.locator('#invitation').inputValue());
   assert.deepEqual(await faults(ann), []);
@@ -36,8 +38,9 @@ export default async (person, { email }) => {
   await cleo.page.locator('#password').fill('correct horse');
   await cleo.page.locator('#password').press('Enter');
   await cleo.page.locator('#said').filter({ hasText: 'You are a moderator of Shop.' }).waitFor();
-  await press('Team');
+  await ann.comesToFront();
   await page.locator('li').filter({ hasText: email('cleo').toLowerCase() }).filter({ hasText: 'not confirmed' }).waitFor();
+  assert.equal(await page.locator('#invitation').count(), 0, 'the used link is gone');
 
   await press('Bots');
   await page.getByLabel('Name of the bot').fill('Echo');
