@@ -7,6 +7,7 @@ import { button, card, danger, field, hint, line, onSubmit, unsavedMark } from '
 import { exportSite } from './export.js';
 import { settingsForm } from './fields.js';
 import { text } from './texts.js';
+import { ownZone } from './zones.js';
 
 /**
  * @typedef {import('./api.js').Site} Site
@@ -55,9 +56,11 @@ function rulesForm(site, stored, redraw) {
  * @param {AllSettings} stored
  */
 function hoursForm(site, stored) {
-  const { form, controls } = settingsForm(site.id, stored, ['hours', 'time_zone']);
+  const { form, controls } = settingsForm(site.id, stored, [hint(text('hours-hint')), 'hours', 'closed_dates', 'time_zone']);
   // The owner's own zone is the likely one.
-  controls.hours.element.addEventListener('input', () => controls.time_zone.get() || controls.time_zone.set(Intl.DateTimeFormat().resolvedOptions().timeZone));
+  const suggestZone = () => controls.time_zone.get() || controls.time_zone.set(ownZone());
+  controls.hours.element.addEventListener('input', suggestZone);
+  controls.closed_dates.element.addEventListener('input', suggestZone);
   return form;
 }
 
@@ -77,6 +80,20 @@ async function retentionForm(site) {
   });
 }
 
+/**
+ * @param {Site} site
+ * @param {() => Promise<void>} redraw
+ */
+function removeButton(site, redraw) {
+  const kind = site.desk ? 'desk' : 'site';
+  const name = isolated(site.settings.name);
+  return danger(text('remove-site'), () => text(`remove-${kind}-question`, name), async () => {
+    await ask(site.id, { [`remove_${kind}`]: {} });
+    await redraw();
+    return text(`${kind}-removed`, name);
+  });
+}
+
 /** @type {import('./api.js').Panel} */
 export async function settings(site, redraw) {
   const act = (/** @type {object} */ action) => ask(site.id, action).then(redraw);
@@ -84,7 +101,6 @@ export async function settings(site, redraw) {
   const change = site.keys.length > 1
     ? danger(text('retire-key'), () => text('retire-key-question'), () => act({ retire_key: {} }))
     : button(text('rotate-key'), () => act({ rotate_key: {} }));
-  const remove = danger(text('remove-site'), () => text('remove-site-question', isolated(site.settings.name)), () => act({ remove_site: {} }));
   const stored = await fetchSettings(site.id);
   const deskCards = () => [card('kind-desk', settingsForm(site.id, stored, ['greeting', 'away_notice']).form), card('hours', hoursForm(site, stored))];
   return [
@@ -93,6 +109,6 @@ export async function settings(site, redraw) {
     card('who-reads', await confinementForm(site)),
     card('retention-title', await retentionForm(site)),
     card('sign-on', hint(text('sign-on-hint')), h('details', {}, h('summary', {}, text('show-key')), ...keys), line(change)),
-    card('export-title', hint(text('export-hint')), line(button(text('export'), () => exportSite(site)), remove)),
+    card('export-title', hint(text('export-hint')), line(button(text('export'), () => exportSite(site)), removeButton(site, redraw))),
   ];
 }
