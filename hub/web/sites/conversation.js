@@ -94,7 +94,8 @@ function factsOf({ sub, email, page, gets_mail: getsMail, mail_refused: isRefuse
 /**
  * @param {import('./api.js').Site} site
  * @param {Wanted} wanted
- * @param {{ refresh: () => Promise<void>, close: () => Promise<void> }} inbox
+ * @param {{ refresh: () => Promise<void>, close: () => Promise<void>, drop: () => Promise<void> }} inbox
+ *   `close` steps back in the browser's history, and `drop` leaves a conversation that no longer exists.
  */
 export function conversationView(site, wanted, inbox) {
   const { id } = wanted;
@@ -123,7 +124,7 @@ export function conversationView(site, wanted, inbox) {
     const hasMore = now.forum && !site.desk;
     options.replaceChildren(h('summary', { ariaLabel: text('more-options'), title: text('more-options') }, '⋯'), h('div', {},
       ...(hasMore ? [link(chatAddress(now.forum), text('open-chat'))] : []),
-      ...customerButtons(site, now, inbox.close),
+      ...customerButtons(site, now, inbox.drop),
       banButton(site.id, now, inbox.close)));
     head.replaceChildren(
       line(back, h('div', { className: 'person' }, h('h2', {}, h('bdi', {}, nameOf(now))), ...markOf(now)), resolve, options),

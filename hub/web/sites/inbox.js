@@ -72,7 +72,7 @@ export class Inbox {
   place(chosen) {
     const isModerating = this.folder === 'moderation' && !this.sought && !chosen;
     const pressed = this.buttons[FOLDERS.indexOf(this.folder)];
-    this.current = chosen && conversationView(this.site, chosen, { refresh: () => this.reload(), close: () => this.close() });
+    this.current = chosen && conversationView(this.site, chosen, { refresh: () => this.reload(), close: () => this.close(), drop: () => this.show(null) });
     window.history.replaceState(chosen && window.history.state, '', `#${this.address()}`);
 
     this.buttons.forEach((one) => { one.ariaPressed = String(one === pressed && !this.sought); });

@@ -19,6 +19,11 @@ fn unit_tests_of_the_chat_page_pass() {
     }
 }
 
+#[test]
+fn the_owners_page_reads_its_settings_and_puts_its_log_into_words() {
+    tell("sites.test.mjs");
+}
+
 // Shows fugitive 10.
 #[test]
 fn operators_are_told_what_happens_and_how_much_there_is_to_do() {

@@ -108,7 +108,7 @@ function attach({ target }) {
   permalink.setAttribute('href', linkTo(message));
   const mayWrite = account.mayWrite();
   // The reply to a private message goes to its author.
-  replyButton.hidden = !mayWrite || (message.isPrivate && (isOwn || !message.author.user));
+  replyButton.hidden = !mayWrite || (message.isPrivate && !message.isNote && (isOwn || !message.author.user));
   editButton.hidden = !mayWrite || !mayChange;
   deleteButton.hidden = !(account.standing?.owner || site.isStaff() || mayChange);
   labelModeration(moderateButton, message);

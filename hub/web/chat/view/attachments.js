@@ -225,6 +225,8 @@ export const attachments = {
   add(files) {
     for (const file of files) {
       if (uploads.length < PICTURES_MAX) {
+        // An earlier refusal must not seem to be about this file.
+        attachments.noted.emit('');
         add(file);
       } else {
         attachments.refused.emit(text('pictures-limit', PICTURES_MAX));
@@ -243,13 +245,13 @@ export const attachments = {
 
   /** @param {string[]} packed */
   unpack(packed) {
-    if (packed.includes('')) {
-      attachments.refused.emit(text('picture-lost'));
-    }
     attachments.add(packed.flatMap((one) => {
       const [, type, data] = /^data:(image\/[\w.+-]+);base64,([\w+/=]+)$/.exec(one) ?? [];
       return type ? [new File([Uint8Array.from(atob(data), (byte) => byte.charCodeAt(0))], text('picture'), { type })] : [];
     }));
+    if (packed.includes('')) {
+      attachments.refused.emit(text('picture-lost'));
+    }
   },
 };
 
