@@ -107,7 +107,10 @@ async fn each_visitor_has_only_their_own_conversation() -> Result<()> {
         for person in [ben.at(&hub.url), robot.at(&hub.url), Person::new(&hub.url, "Cleo", 4)?] {
             for name in names {
                 let told = all_told(&person, name, id).await?;
-                assert!(!["Mill", "Monday", "among colleagues"].iter().any(|secret| told.contains(secret)), "{told}");
+                assert!(
+                    !["Mill", "Monday", "among colleagues"].iter().any(|secret| told.contains(secret)),
+                    "{told}"
+                );
             }
         }
         anyhow::Ok(())

@@ -323,10 +323,7 @@ mod tests {
                 "{method} {path}"
             );
             let is_field = |name: &&str| {
-                route
-                    .fields()
-                    .iter()
-                    .any(|field| field.oneof.as_ref().unwrap_or(&field.name) == name)
+                route.fields().iter().any(|field| field.oneof.as_ref().unwrap_or(&field.name) == name)
             };
             assert!(required.iter().all(is_field), "{method} {path}");
         }
