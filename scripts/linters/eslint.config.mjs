@@ -8,6 +8,16 @@ const SHADOWED = ['moveTo', 'scroll', 'when'];
 const DECLARED = ['find', 'name', 'opener'];
 const RESERVED = Object.keys({ ...globals.builtin, ...globals.browser }).filter((name) => !SHADOWED.includes(name));
 
+/**
+ * Returns the restriction that forbids declaring any of these globals' names.
+ * @param {string[]} names
+ */
+const declarationOf = (names) => ({
+  selector: `:matches(VariableDeclarator, FunctionDeclaration)[id.name=/^(${names.join('|')})$/]`,
+  message: 'A global has this name.',
+});
+const COMPOUND_DECLARATION = declarationOf(RESERVED.filter((name) => /^.+[A-Z]/.test(name)));
+
 export default [
   js.configs.recommended,
   // Tests in Node pass functions to browsers, so one file can use the globals of both.
@@ -24,18 +34,17 @@ export default [
     files: ['hub/web/widget/**'],
     rules: {
       'no-restricted-globals': ['error', ...SHADOWED, ...DECLARED],
-      'no-restricted-syntax': ['error', {
-        selector: `:matches(VariableDeclarator, FunctionDeclaration)[id.name=/^(${RESERVED.filter((name) => !DECLARED.includes(name)).join('|')})$/]`,
-        message: 'A global has this name.',
-      }],
+      'no-restricted-syntax': ['error', declarationOf(RESERVED.filter((name) => !DECLARED.includes(name)))],
     },
   },
+  // In pages, it does so only for names of several words.
+  { files: ['hub/web/{assist,chat,sites}/**'], rules: { 'no-restricted-syntax': ['error', COMPOUND_DECLARATION] } },
   // What a run of a page starts must end with it.
   {
     files: ['hub/web/{chat,sites}/**'],
     ignores: ['hub/web/chat/state/lifetime.js', 'hub/web/chat/view/dom.js', 'hub/web/sites/app/**'],
     rules: {
-      'no-restricted-syntax': ['error', {
+      'no-restricted-syntax': ['error', COMPOUND_DECLARATION, {
         selector: 'Identifier[name=/^set(Timeout|Interval)$/], MemberExpression[object.name=/^(window|document)$/][property.name=addEventListener]',
         message: 'Use later, every, sleep or listen of chat/state/lifetime.js.',
       }],

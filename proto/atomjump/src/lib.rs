@@ -28,6 +28,7 @@ mod name_holders;
 mod names;
 pub mod new_rows;
 pub mod normalize;
+mod notes;
 mod peano;
 mod pictures;
 pub mod plugin_markup;

@@ -12,7 +12,7 @@ use crate::{
     guests::Guests,
     list::{KeptList, ListForm},
     names,
-    post::is_note,
+    notes::is_note,
     request::is_nobodys,
     shown::{Changed, KeptChange, Shown},
 };

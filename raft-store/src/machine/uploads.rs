@@ -16,7 +16,7 @@ use loop_proto::{
     v1,
 };
 
-use super::{content::ContentFile, level, sessions::SessionKey, state::HubState};
+use super::{content::ContentFile, sessions::SessionKey};
 
 /// How long a picture stays that no message names, milliseconds: long enough to write one.
 const UNNAMED_AGE_MS: u64 = 3_600_000;
@@ -498,15 +498,6 @@ impl StoreUpload {
             large: file(wire.large.as_ref())?,
         };
         if fits(&command.small, &command.large, command.is_document) { Ok(command) } else { Err("size") }
-    }
-}
-
-impl HubState {
-    /// Returns the uploads that a new text names. A hub of release 1.0.0 would take a document's name for that of a picture.
-    pub fn uploads_in(&self, text: &str) -> BTreeSet<UploadName> {
-        let mut names = UploadName::all_in(text);
-        names.retain(|name| !name.is_document || self.level >= level::RELEASE_2_0);
-        names
     }
 }
 

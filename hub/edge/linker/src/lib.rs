@@ -5,7 +5,8 @@
 //! first test shows.
 //!
 //! An export is declared for the whole script, unless an earlier module exports the same name. So most imports cost no bytes. No export
-//! may be named like a global that some module uses, and ESLint checks that.
+//! may be named like a global that some module uses, and ESLint checks that. A module returns its exports as an array, so that their
+//! names are variables, which can be shortened.
 //!
 //! It is a crate of its own so that builds for development can optimise it: a hub runs it at each start.
 
@@ -32,7 +33,7 @@ pub fn link(modules: &[(&str, &str)], entries: &[&str]) -> String {
 ///
 /// A module does that with `import.meta.restart(kept)`. The new modules find that argument in `import.meta.kept`.
 pub fn link_restartable(modules: &[(&str, &str)], entries: &[&str]) -> String {
-    let script = names::shorten_constants(&link(modules, entries)).replace("import.meta", "$meta");
+    let script = names::shorten_compounds(&link(modules, entries)).replace("import.meta", "$meta");
     format!("(function $run($kept){{let $meta={{kept:$kept,restart:$run}};\n{script}}})();\n")
 }
 
@@ -122,6 +123,8 @@ struct Linker<'a> {
     modules: &'a [(&'a str, &'a str)],
     /// The paths of the modules in `script`; a module's constant is named after its position here.
     linked: Vec<String>,
+    /// This has the exports of each linked module, in the order of its array.
+    exports: Vec<Vec<String>>,
     importers: Vec<String>,
     /// These exports are declared for the whole script. Each has the number of its module.
     shared: BTreeMap<String, usize>,
@@ -132,6 +135,13 @@ impl<'a> Linker<'a> {
     fn source(&self, path: &str) -> &'a str {
         let found = self.modules.iter().find(|(name, _)| *name == path);
         found.unwrap_or_else(|| panic!("{:?} imports {path}, which does not exist", self.importers.last())).1
+    }
+
+    /// Returns the expression that reads an export of the module with this number.
+    fn export(&self, module: usize, name: &str) -> String {
+        let index = self.exports[module].iter().position(|export| export == name);
+        let index = index.unwrap_or_else(|| panic!("{} does not export {name}", self.linked[module]));
+        format!("${module}[{index}]")
     }
 
     /// Returns the module's number.
@@ -155,15 +165,17 @@ impl<'a> Linker<'a> {
                 let (names, from) = parts.expect(line);
                 let source = self.add(&resolve(path, from));
                 if let Some(name) = names.strip_prefix("* as ") {
-                    let _ = writeln!(body, "const {name} = ${source};");
+                    let fields = self.exports[source]
+                        .iter()
+                        .map(|name| format!("{name}: {},", self.export(source, name)));
+                    let _ = writeln!(body, "const {name} = {{ {} }};", fields.collect::<String>());
                     continue;
                 }
                 assert!(names.starts_with('{') && !names.contains(" as "), "{line}");
                 let names = names.trim_matches(['{', '}']).split(',').map(str::trim);
                 exports.extend(names.clone().filter(|_| passed_on.is_some()).map(str::to_owned));
-                let unshared: Vec<_> = names.filter(|name| self.shared.get(*name) != Some(&source)).collect();
-                if !unshared.is_empty() {
-                    let _ = writeln!(body, "const {{ {} }} = ${source};", unshared.join(", "));
+                for name in names.filter(|name| self.shared.get(*name) != Some(&source)) {
+                    let _ = writeln!(body, "const {name} = {};", self.export(source, name));
                 }
             } else if let Some(declaration) = line.strip_prefix("export ") {
                 exports.push(declared_name(declaration).expect(line).to_owned());
@@ -175,11 +187,13 @@ impl<'a> Linker<'a> {
         let number = self.linked.len();
         self.linked.extend(self.importers.pop());
         let mut module =
-            format!("const ${number} = (() => {{\n{body}return {{ {} }};\n}})()", exports.join(", "));
-        exports.retain(|name| *self.shared.entry(name.clone()).or_insert(number) == number);
-        if !exports.is_empty() {
-            let _ = write!(module, ", {{ {} }} = ${number}", exports.join(", "));
+            format!("const ${number} = (() => {{\n{body}return [{}];\n}})()", exports.join(", "));
+        let mut is_shared = |name: &String| *self.shared.entry(name.clone()).or_insert(number) == number;
+        let shared: Vec<&str> = exports.iter().map(|name| if is_shared(name) { name } else { "" }).collect();
+        if shared.iter().any(|name| !name.is_empty()) {
+            let _ = write!(module, ", [{}] = ${number}", shared.join(", "));
         }
+        self.exports.push(exports);
         // One line for each module, so that an error's position names it.
         let _ = writeln!(self.script, "{};", compact(&module));
         number
@@ -217,9 +231,9 @@ mod tests {
             ("x/a.js", "// Why.\nimport { B } from '../b.js';\n\n/**\n * What.\n */\nexport function a() {}"),
             ("b.js", "export class B {}"),
         ];
-        let expected = "let $0=(()=>{class B{}return{B}})(),{B}=$0;\n\
-            let $1=(()=>{function a(){}return{a}})(),{a}=$1;\n\
-            let $2=(()=>{a(B);return{}})();\n";
+        let expected = "let $0=(()=>{class B{}return[B]})(),[B]=$0;\n\
+            let $1=(()=>{function a(){}return[a]})(),[a]=$1;\n\
+            let $2=(()=>{a(B);return[]})();\n";
         assert_eq!(link(&modules, &["main.js"]), expected);
     }
 
@@ -230,8 +244,8 @@ mod tests {
             ("a.js", "export { B } from './b.js';"),
             ("b.js", "export class B {}"),
         ];
-        let end = "let $1=(()=>{return{B}})();\n\
-            let $2=(()=>{let all=$1;return{}})();\n";
+        let end = "let $1=(()=>{return[B]})();\n\
+            let $2=(()=>{let all={B:$1[0]};return[]})();\n";
         assert!(link(&modules, &["main.js"]).ends_with(end));
     }
 
@@ -242,7 +256,7 @@ mod tests {
             ("first.js", "export const a = 1;\nexport const b = 2;"),
             ("second.js", "export const b = 3;\nexport const c = 4;"),
         ];
-        let end = "return{b,c}})(),{c}=$1;\nlet $2=(()=>{let{b}=$1;return{}})();\n";
+        let end = "return[b,c]})(),[,c]=$1;\nlet $2=(()=>{let b=$1[0];return[]})();\n";
         assert!(link(&modules, &["main.js"]).ends_with(end));
     }
 

@@ -13,7 +13,7 @@ enum Role {
     /// It follows `let` or `function`.
     Declaration,
     Variable,
-    /// It is a variable and a property at once, as in `{ a, b }`.
+    /// It is a variable and a property at once, as in `{ a, b }`, or it is the field of a class.
     Shorthand,
     /// It is a property, or no word at all.
     Other,
@@ -21,17 +21,12 @@ enum Role {
 
 /// Shortens every name that `let` or `function` declares, unless it stands for a property too.
 pub fn shorten(script: &str) -> String {
-    let tokens = with_roles(script);
-    let has_class = tokens.windows(2).any(|pair| pair[0].0 == "class" && pair[1].0 != ":");
-    assert!(!has_class, "a class's members cannot be told from variables");
-    rename(&tokens, |_| true)
+    rename(&with_roles(script), |_| true)
 }
 
-/// Shortens only names such as `LIMIT_MS`. No global variable and no member of a class is named so, so this suits any script.
-pub fn shorten_constants(script: &str) -> String {
-    rename(&with_roles(script), |name| {
-        name.len() > 2 && name.chars().all(|c| c.is_ascii_uppercase() || c == '_')
-    })
+/// Shortens only names such as `LIMIT_MS` and `isOpen`. Few globals are named so, and ESLint checks that no page declares one of them.
+pub fn shorten_compounds(script: &str) -> String {
+    rename(&with_roles(script), |name| name.len() > 2 && name.chars().skip(1).any(|c| c.is_ascii_uppercase()))
 }
 
 fn rename(tokens: &[(&str, Role)], is_wanted: impl Fn(&str) -> bool) -> String {
@@ -67,7 +62,9 @@ fn with_roles(script: &str) -> Vec<(&str, Role)> {
             brackets.pop();
         }
         if token.ends_with(['(', '[', '{']) {
-            let begins_block = [")", "=>", "else", "try", "catch"].iter().any(|end| before.ends_with(end));
+            let begins_block = before.ends_with(')')
+                || before.ends_with("=>")
+                || matches!(last_word(before), "else" | "try" | "catch" | "finally" | "do");
             brackets.push(token == "{" && !begins_block);
         }
         let is_in_object = brackets.last() == Some(&true);
@@ -80,9 +77,11 @@ fn with_roles(script: &str) -> Vec<(&str, Role)> {
 
 /// Returns the role of the word that stands between two pieces of code.
 fn role(before: &str, after: &str, is_in_object: bool) -> Role {
-    let previous_word = before.strip_suffix(' ').and_then(|code| code.rsplit(|c| !is_word(c)).next());
+    let previous_word = before.strip_suffix(' ').map(last_word);
+    // A member of a class follows a semicolon, or the body of a method.
     let is_key = is_in_object
-        && (before.ends_with(['{', ',']) || matches!(previous_word, Some("get" | "set" | "async")));
+        && (before.ends_with(['{', ',', ';', '}'])
+            || matches!(previous_word, Some("get" | "set" | "async" | "static")));
     if matches!(previous_word, Some("let" | "function")) {
         Role::Declaration
     } else if before.ends_with('.') && !before.ends_with("...") {
@@ -94,6 +93,11 @@ fn role(before: &str, after: &str, is_in_object: bool) -> Role {
     } else {
         Role::Shorthand
     }
+}
+
+/// Returns the word with which this code ends. It is empty if the code ends with another token.
+fn last_word(code: &str) -> &str {
+    code.rsplit(|c| !is_word(c)).next().unwrap_or_default()
 }
 
 #[cfg(test)]
@@ -109,14 +113,20 @@ mod tests {
             ("let one=x?one:{x:[x,one],...one}", "let a=x?a:{x:[x,a],...a}"),
             ("let one,two;x={one};let{two=1}=x", "let one,two;x={one};let{two=1}=x"),
             ("let one=()=>{one()};try{one()}catch{one=fetch}", "let a=()=>{a()};try{a()}catch{a=fetch}"),
+            ("let one;try{}finally{one()}do{one()}while(x)", "let a;try{}finally{a()}do{a()}while(x)"),
+            (
+                "let one;class Entry{one(){one()}one(){}static one(){}}",
+                "let a;class Entry{one(){a()}one(){}static one(){}}",
+            ),
+            ("let one;class B{x=1;one=one}", "let one;class B{x=1;one=one}"),
         ] {
             assert_eq!(shorten(script), shortened);
         }
     }
 
     #[test]
-    fn constants_are_shortened_beside_classes() {
-        let script = "let MAX_MS=1;let one=JSON;class B{one(){x={MAX_MS:MAX_MS}}}";
-        assert_eq!(shorten_constants(script), "let a=1;let one=JSON;class B{one(){x={MAX_MS:a}}}");
+    fn only_names_of_several_words_are_compounds() {
+        let script = "let MAX_MS=1;let one=JSON;function isOpen(){x={MAX_MS:MAX_MS,isOpen:isOpen}}";
+        assert_eq!(shorten_compounds(script), "let a=1;let one=JSON;function b(){x={MAX_MS:a,isOpen:b}}");
     }
 }

@@ -6,9 +6,11 @@ use loop_proto::{
     v1,
 };
 
+pub use crate::notes::is_note;
 use crate::{
     endpoints::shout::{CHECKSUM, given_name, name_by_rules},
     limits::{FieldError, check_message, check_name},
+    notes::NOTE,
     request::message_id,
     text,
 };
@@ -17,8 +19,6 @@ use crate::{
 const STAFF: &str = "0.0.0.0";
 /// Marks a row to a site's owner as one for the whole team. No session has this address either.
 const TEAM: &str = "0.0.0.1";
-/// Marks a row as a note. It names no user, so code that knows no notes shows it only to its author.
-const NOTE: &str = "0.0.0.2";
 
 /// Whom a post is for.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -218,9 +218,4 @@ pub fn user_in(whisper_to: &str) -> Option<u32> {
 /// Whether a row was written on behalf of a site's team or to it, so that its conversation can be derived again.
 pub fn is_to_team(row: &v1::MessageStored) -> bool {
     row.whisper_to_address == TEAM
-}
-
-/// Returns whether a row is a [note](Addressing::Note).
-pub fn is_note(row: &v1::MessageStored) -> bool {
-    row.whisper_to_address == NOTE && row.whisper_to_id.unwrap_or(0) == 0
 }

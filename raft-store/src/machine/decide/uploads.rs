@@ -156,6 +156,13 @@ pub(super) fn reached((limit, bound): (UploadLimit, u64)) -> v1::Rejection {
 }
 
 impl HubState {
+    /// Returns the uploads that a new text names. A hub of release 1.0.0 would take a document's name for that of a picture.
+    pub fn uploads_in(&self, text: &str) -> BTreeSet<UploadName> {
+        let mut names = UploadName::all_in(text);
+        names.retain(|name| !name.is_document || self.level >= level::RELEASE_2_0);
+        names
+    }
+
     /// Whether the user of a session may store a picture of so many bytes; else the limit that refuses it, and its value.
     pub fn check_upload(
         &self,
