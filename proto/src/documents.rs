@@ -3,7 +3,7 @@
 //! A *document* is stored like a picture, as an upload with two files. These are its halves, so that each is small enough for a peer.
 //! Its file name is a parameter of its URL. So the name is part of a message's text, and is encrypted and erased with that.
 
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use sha2::{Digest, Sha256};
 
 /// A document has at most so many bytes.
@@ -12,7 +12,7 @@ pub const BYTES_MAX: usize = 10 << 20;
 pub const STORED_BYTES_MAX: u64 = (BYTES_MAX + 2 * HASH_BYTES) as u64;
 
 const HASH_BYTES: usize = 32;
-/// Viewers look for the header and for the end marker within so many bytes of the file's ends.
+/// Viewers look for the end marker within so many bytes of the file's end.
 const MARGIN_BYTES: usize = 1024;
 const STEM_CHARS_MAX: usize = 100;
 const ENDING: &str = ".pdf";
@@ -76,9 +76,21 @@ pub fn encoded_name(given: &str) -> String {
         Some((stem, ending)) if ending.eq_ignore_ascii_case("pdf") => stem,
         _ => name,
     };
-    let stem: String = stem.trim_start_matches('.').chars().take(STEM_CHARS_MAX).collect();
+    let stem: String = stem.trim_matches('.').chars().take(STEM_CHARS_MAX).collect();
     let stem = if stem.is_empty() { "document" } else { &stem };
     format!("{}{ENDING}", utf8_percent_encode(stem, ENCODED))
+}
+
+/// Returns a text in which the URL of each document follows its file name, for readers who get no page.
+pub fn with_file_names(text: &str) -> String {
+    let with_name = |word: &str| {
+        let name = word.split_once(".pdf?name=").filter(|(url, _)| url.contains("/images/im/upl"));
+        match name {
+            Some((_, name)) => format!("{}: {word}", percent_decode_str(name.trim_end()).decode_utf8_lossy()),
+            None => word.to_owned(),
+        }
+    };
+    text.split_inclusive(char::is_whitespace).map(with_name).collect()
 }
 
 #[cfg(test)]
@@ -112,12 +124,20 @@ mod tests {
     }
 
     #[test]
+    fn a_plain_text_names_its_documents() {
+        let url = "https://chat.example/images/im/upl4-1.pdf?name=M%C3%A4rz%202.pdf";
+        assert_eq!(with_file_names(&format!("See\n{url} now")), format!("See\nMärz 2.pdf: {url} now"));
+        assert_eq!(with_file_names("a.example/b.pdf?name=c"), "a.example/b.pdf?name=c");
+    }
+
+    #[test]
     fn a_name_stays_text_and_ends_with_pdf() {
         for (given, encoded) in [
             ("Rechnung März.PDF", "Rechnung%20M%C3%A4rz.pdf"),
             ("C:\\Users\\ann\\a_b.pdf", "a%5Fb.pdf"),
             ("<b>\"x\".html", "%3Cb%3E%22x%22.html.pdf"),
             ("a\u{202e}fdp.exe\r\n", "afdp.exe.pdf"),
+            ("end.", "end.pdf"),
             ("../.pdf", "document.pdf"),
             ("", "document.pdf"),
         ] {

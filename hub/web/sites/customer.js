@@ -1,5 +1,7 @@
 // What the team can do with a conversation as a whole: download it, and export or erase its customer's data.
 
+import { linkAt } from '../chat/core/links.js';
+import { store } from '../chat/state/store.js';
 import { isolated, saveFile } from '../chat/view/dom.js';
 import { ask } from './api.js';
 import { button, danger } from './dom.js';
@@ -16,12 +18,21 @@ import { language, text } from './texts.js';
 const times = new Intl.DateTimeFormat(language, { dateStyle: 'medium', timeStyle: 'long' });
 
 /**
+ * Puts a document's file name before its URL, and leaves any other word as it is.
+ * @param {string} word
+ */
+function withFileName(word) {
+  const link = linkAt(word);
+  return link?.kind === 'link' && link.path ? `${link.label}: ${word}` : word;
+}
+
+/**
  * Returns a message as a paragraph. Its lines are indented, so that no text can pass for somebody else's message.
  * @param {import('./export.js').Exported} message
  */
 function paragraphOf(message) {
   const heading = [times.format(1000 * message.at_s), nameOf(message), message.note && text('note')];
-  const lines = message.text.split(/\r\n|[\n\v\f\r\x85\u2028\u2029]/);
+  const lines = message.text.replace(/\S+/g, withFileName).split(/\r\n|[\n\v\f\r\x85\u2028\u2029]/);
   return [heading.filter(Boolean).join(' · '), ...lines.map((line) => `    ${line}`)].join('\n');
 }
 
@@ -61,6 +72,8 @@ export function customerButtons(site, conversation, close) {
   const erase = async () => {
     const { pending } = await ask(site.id, { erase_customer: { id: conversation.id } });
     await close();
+    // An unsent answer or note is about the customer too.
+    store.names(/\/draft(\/\d+)?$/).filter((name) => name.startsWith(`${conversation.forum}/`)).forEach((name) => store.set(name, null));
     return text(pending ? 'customer-erasing' : 'customer-erased');
   };
   return [

@@ -80,6 +80,7 @@ pub fn of_forum(key: ForumKey) -> u64 {
 /// Stands for a forum in the tombstone of a user whom only one site has erased.
 ///
 /// That user can come back, so the tombstone has the id of the next message at that time. It applies to backups that end before this id.
+/// A second one has [`Scope::GROUP`] in place of the site, so that a restore can ask whether any site has erased a user.
 pub fn of_customer(site: Scope, user: u32) -> ForumKey {
     ForumKey::of_name(&[&b"\0customer"[..], &site.0, &user.to_be_bytes()].concat())
 }

@@ -82,15 +82,19 @@ async function servesHerRequests({ rita }) {
   const copy = await downloaded(page, () => chooses(rita, 'Download the conversation'));
   assert.match(copy, /Here is my invoice[^]*\n {4}Thank you\n {4}We will refund you\n$/);
   assert.doesNotMatch(copy, /paid twice/);
+  assert.ok(copy.includes(`${NAME}: http`), copy);
   await isFine(rita, 'conversation-menu');
   assert.match(await downloaded(page, () => chooses(rita, 'Download it with the notes')), /only the team sees this\n {4}She has paid twice/);
   const { messages } = JSON.parse(await downloaded(page, () => chooses(rita, 'Export this person’s data')));
   assert.deepEqual(messages.map(({ note }) => note), [false, false]);
 
+  await page.frameLocator('iframe:visible').locator('#message').fill('An unsent word');
+  await page.waitForFunction(() => JSON.stringify(window.localStorage).includes('An unsent word'));
   await page.evaluate(() => { window.confirm = () => true; });
   await chooses(rita, 'Erase this person’s data');
   await page.locator('#said').filter({ hasText: /Their data is (being )?erased/ }).waitFor();
   await page.locator('.row').filter({ hasText: 'Thank you' }).or(page.locator('.row').filter({ hasText: NAME })).waitFor({ state: 'detached' });
+  assert.doesNotMatch(await page.evaluate(() => JSON.stringify(window.localStorage)), /An unsent word/);
 }
 
 async function removesTheDesk({ rita, desk }) {

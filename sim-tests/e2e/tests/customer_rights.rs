@@ -3,7 +3,8 @@
 use anyhow::{Context, Result};
 use loop_sim_tests::{
     documents::{fetch, pdf, upload},
-    installation::Installation,
+    expect::eventually,
+    installation::{Installation, PATIENCE},
     site::Person,
 };
 use serde_json::{Value, json};
@@ -73,6 +74,8 @@ async fn the_team_exports_and_erases_each_kind_of_customer_in_its_own_site() -> 
         json!([found["user_id"], found["messages"]]),
         json!([customers[0].conversation["user_id"], 3])
     );
+    // The team's link to a customer's document does not keep it.
+    shop.note(&bystander.conversation, &format!("Compare {}{}", hub.url, customers[2].document)).await?;
     for Customer { person, conversation, document } in &customers {
         let id = json!({"id": conversation["id"]});
         let export = owner.act(site, "", json!({"export_customer": id})).await?.to_string();
@@ -83,6 +86,12 @@ async fn the_team_exports_and_erases_each_kind_of_customer_in_its_own_site() -> 
         }
         assert_eq!(owner.ask(&other_desk, "", &json!({"erase_customer": id})).await?.status, 404);
         owner.act(site, "", json!({"erase_customer": id})).await?;
+
+        // A colleague may still have the conversation open.
+        for to_staff in [false, true] {
+            let late = json!({"forum": conversation["forum"], "text": "Dear customer", "to_staff": to_staff});
+            assert_eq!(owner.api("POST messages", late).await?.status, 409, "{}", person.name);
+        }
     }
     hub.done("erase wait").await?;
 
@@ -107,11 +116,12 @@ async fn the_team_exports_and_erases_each_kind_of_customer_in_its_own_site() -> 
     let status = customers[1].person.at(&new.url).act("", &shop.forum, json!({"status": {}})).await?;
     assert_eq!(status["status"]["mail"]["email"], "");
     assert_eq!(conversations(&owner.at(&new.url), site).await?.as_array().map(Vec::len), Some(1));
-    assert_nowhere(&new, &["8e27", "shown-4b1c", "Dear Roaming", "0d5a", "About Meg"]);
+    assert_nowhere(&new, &["8e27", "4b1c", "0d5a", "About Meg"]);
 
     // A customer who comes back keeps what they leave from then on, also in a backup.
     let returned = &customers[1].person;
-    shop.ask(returned, "I am back").await?;
+    let conversation = shop.ask(returned, "I am back").await?;
+    shop.note(&conversation, "They are back").await?;
     shop.leave_address(returned, json!({"email": "back@home.example"})).await?;
     let latest = back_up(hub, folder.path(), "latest").await?;
     let new = Installation::standalone().await?;
@@ -181,11 +191,78 @@ async fn conversations_are_downloaded_whole_and_go_with_their_customer_or_desk()
         31
     );
 
+    Person::new(&hub.url, "Zed-c4e9", 5)?.write(&format!("{desk}/chat"), "Hello").await?;
     let undecided = hub.hubctl(&format!("site remove {desk} --yes")).await?;
     assert!(undecided.code != Some(0) && undecided.err.contains("--conversations"), "{undecided:?}");
     hub.done(&format!("site remove {desk} --conversations erase --yes")).await?;
     hub.done("erase wait").await?;
     assert_nowhere(&hub, &["3f60", "c4e9"]);
     assert_eq!(texts(&ben, &chat).await?.len(), 3);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_backup_from_before_a_login_does_not_bring_an_erased_customer_back() -> Result<()> {
+    let shop = Shop::open().await?;
+    let at_home = Person::with_account(&shop.hub.url, "Ann", 2).await?;
+    let mut guest = shop.guest("Guest71aa", 3)?;
+    let conversation = shop.ask(&guest, "Hello").await?;
+    let folder = tempfile::tempdir()?;
+    let as_guest = back_up(&shop.hub, folder.path(), "guest").await?;
+    guest.log_in(&at_home.email()).await?;
+    let as_heir = back_up(&shop.hub, folder.path(), "heir").await?;
+    shop.owner.act(&shop.site, "", json!({"erase_customer": {"id": conversation["id"]}})).await?;
+    back_up(&shop.hub, folder.path(), "erased").await?;
+
+    for backup in [as_guest, as_heir] {
+        let new = Installation::standalone().await?;
+        new.done(&format!("restore {backup}")).await?;
+        assert_eq!(conversations(&shop.owner.at(&new.url), &shop.site).await?, json!([]), "{backup}");
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_erasure_that_waits_spares_what_its_customer_writes_meanwhile_and_the_blocks_of_others()
+-> Result<()> {
+    let mut hub = Installation::standalone().await?;
+    let owner = Person::with_account(&hub.url, "Olga", 1).await?;
+    let meg = Person::with_account(&hub.url, "Meg", 2).await?;
+    let bob = Person::new(&hub.url, "Bob", 3)?;
+    let site = owner.create_site(json!({})).await?;
+    let (chat, other) = (format!("{site}/chat"), format!("{site}/other"));
+    let ask =
+        async |text| meg.call("POST messages", json!({"forum": chat, "text": text, "to_staff": true})).await;
+
+    let damaged = bob.write(&other, "Elsewhere").await?;
+    meg.write(&chat, "In public").await?;
+    let (bobs, megs) = (bob.user().await?, meg.user().await?);
+    bob.act("", &chat, json!({"block": {"user_id": megs}})).await?;
+    owner.call("POST messages", json!({"forum": chat, "text": "A first word", "to": megs})).await?;
+    ask("Old question").await?;
+    let id = json!({"id": conversations(&owner, &site).await?[0]["id"]});
+    assert!(owner.act(&site, "", json!({"export_customer": id})).await?.to_string().contains("A first word"));
+
+    // A damaged row in another forum keeps the erasure unfinished.
+    hub.done(&format!("backup {}", hub.data_dir().with_file_name("backup").display())).await?;
+    hub.done("erase wait").await?;
+    let set_author = async |hub: &mut Installation, author| {
+        hub.kill().await?;
+        rusqlite::Connection::open(hub.data_dir().join("anchor/loop.sqlite3"))?.execute_batch(&format!(
+            "UPDATE tbl_ssshout SET int_author_id = {author} WHERE int_ssshout_id = {damaged}"
+        ))?;
+        assert!(hub.starts().await?);
+        eventually("the forum", PATIENCE, || texts(&meg, &chat)).await;
+        anyhow::Ok(())
+    };
+    set_author(&mut hub, megs).await?;
+    assert_eq!(owner.act(&site, "", json!({"erase_customer": id})).await?["pending"], true);
+    ask("New question").await?;
+    set_author(&mut hub, bobs).await?;
+    hub.done("erase wait").await?;
+
+    assert_eq!(conversations(&owner, &site).await?[0]["user_id"], megs);
+    assert_eq!(texts(&meg, &chat).await?, ["New question"]);
+    assert_eq!(bob.act("", &chat, json!({"status": {}})).await?["status"]["blocked"], json!([megs]));
     Ok(())
 }

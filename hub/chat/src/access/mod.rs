@@ -15,4 +15,4 @@ pub(crate) use names::{is_mistyped_site, named_site};
 pub(crate) use new_forums::check_new_forum;
 pub(crate) use replies::{Original, is_shared_with, recipient_of_reply};
 pub(crate) use resumption::{Resumed, Way, can_resume, pass_of, read_pass};
-pub(crate) use routing::{Route, check_route, forum_of_recipient, is_note, own_forum};
+pub(crate) use routing::{Route, check_route, forum_of_recipient, own_forum, writes_note};

@@ -85,7 +85,7 @@ pub(crate) fn forum_of_recipient(state: &HubState, write: &Write) -> Option<Stri
 }
 
 /// Returns whether a post is a note: a desk's team has addressed it to the staff, in a visitor's forum.
-pub(crate) fn is_note(state: &HubState, write: &Write, post: &Post) -> bool {
+pub(crate) fn writes_note(state: &HubState, write: &Write, post: &Post) -> bool {
     let is_by_team = |desk| state.is_of_team(desk, &write.client.session_id);
     post.recipient == Recipient::Staff
         && state.desk_conversation(write.forum.key).is_some()

@@ -2,13 +2,13 @@
 
 use loop_atomjump::post::{Addressing, Post, Recipient, user_in};
 use loop_hub_gateway::{AccessRefusal, CallError, write::Write};
-use loop_proto::{ids::ForumKey, sites::Scope};
-use loop_raft_store::machine::{HubState, level, sites::SiteRole};
+use loop_proto::{ids::ForumKey, sites::Scope, v1};
+use loop_raft_store::machine::{HubState, level, sites::SiteRole, tombstones};
 use tokio::time::Instant;
 
 use super::parts::Calls;
 use crate::{
-    access::{is_note, logouts},
+    access::{logouts, writes_note},
     screening::scope_of,
 };
 
@@ -70,7 +70,7 @@ impl Calls {
             return Ok(());
         }
         check()?;
-        if self.log.read(|state| state.level() < level::RELEASE_2_0 && is_note(state, write, post)) {
+        if self.log.read(|state| state.level() < level::RELEASE_2_0 && writes_note(state, write, post)) {
             return Err(CallError::Upgrading);
         }
         if post.recipient == Recipient::Staff
@@ -116,11 +116,21 @@ fn check_post_of_team(
     let conversation = state.sites().forum(desk, key).filter(|forum| forum.visitor != 0);
     match (recipient, conversation) {
         (Recipient::Address, _) => Err(AccessRefusal::AddressOnly),
+        // No inbox would list the message, and so nobody could erase it.
+        (_, Some(forum)) if is_erased(state, desk, key, forum) => Err(AccessRefusal::NoVisitor),
         (Recipient::Staff, _) | (Recipient::Everybody, Some(_)) => Ok(()),
         (Recipient::User(user), _) if is_of_team(state, desk, user) => Ok(()),
         (Recipient::User(user), Some(forum)) if [forum.visitor, forum.holder()].contains(&user) => Ok(()),
         _ => Err(AccessRefusal::NoVisitor),
     }
+}
+
+/// Returns whether the conversation in a visitor's forum has been erased, and its visitor has not come back.
+fn is_erased(state: &HubState, desk: Scope, key: ForumKey, forum: &v1::SiteForum) -> bool {
+    let tombstones = state.tombstones();
+    let mark = tombstones::of_forum(tombstones::of_customer(desk, forum.holder()));
+    state.sites().conversation(desk, forum.visitor, key).is_none()
+        && (tombstones.of_user(forum.holder()).is_some() || tombstones.has_any_after(mark, 0))
 }
 
 fn is_of_team(state: &HubState, site: Scope, user: u32) -> bool {

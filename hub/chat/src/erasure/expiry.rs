@@ -19,9 +19,9 @@ use tokio::{task::yield_now, time::Instant};
 
 use super::{
     inventory::Removal,
-    purge::PORTION,
     rows::{self, DeletionError},
     sweep,
+    sweep::PORTION,
 };
 use crate::{access::Grant, calls::Calls, windows::Walk};
 

@@ -2,6 +2,7 @@
 //!
 //! Who may begin one is the business of `sites`.
 
+pub(crate) mod customers;
 pub(crate) mod duties;
 pub(crate) mod expiry;
 mod image_counts;

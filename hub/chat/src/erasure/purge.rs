@@ -6,7 +6,7 @@
 
 use std::{cmp::Reverse, collections::BTreeSet};
 
-use loop_atomjump::{Message, post::is_to_team, traces};
+use loop_atomjump::{Message, traces};
 use loop_hub_consensus::log::PROPOSE_WITHIN;
 use loop_proto::{
     ids::{ForumId, ForumKey, HubTime},
@@ -15,23 +15,21 @@ use loop_proto::{
 };
 use loop_raft_store::machine::{
     HubState,
-    sites::{Entry, Kind, SiteRole, Value},
+    sites::{Entry, Kind, Value},
 };
 use tokio::task::yield_now;
 
 use super::{
+    customers::{self, is_answer_to},
     inventory::Removal,
     rows::{self, DeletionError, catch_up},
-    sweep,
+    sweep::{self, PORTION},
 };
 use crate::{
     access::Grant,
     calls::Calls,
     windows::{CheckedRow, Walk},
 };
-
-/// Forums that are looked up while the state is locked.
-pub(crate) const PORTION: usize = 1024;
 
 /// Returns the job that deletes what these users have written so far.
 pub(crate) fn of_users(state: &HubState, users: Vec<u32>, now: HubTime) -> v1::Purge {
@@ -40,7 +38,7 @@ pub(crate) fn of_users(state: &HubState, users: Vec<u32>, now: HubTime) -> v1::P
         before_message_id: u32::try_from(state.ids().message).unwrap_or(u32::MAX),
         through_record: state.newest(),
         at_s: now.seconds(),
-        is_erasure: false,
+        ..Default::default()
     }
 }
 
@@ -57,9 +55,7 @@ pub(crate) async fn run(
         false => vec![ForumKey(scope.0)],
     };
     if purge.is_erasure {
-        for &user in &purge.users {
-            forget_customer(calls, scope, user).await?;
-        }
+        customers::remove_records(calls, entry.key, purge).await?;
         // At a desk, a customer has written only in their own forums.
         let is_named = |user| purge.users.contains(&user);
         forums.retain(|key| {
@@ -78,42 +74,6 @@ pub(crate) async fn run(
     let finish =
         v1::ChangeSites { scope: scope.to_bytes(), remove: vec![entry.to_wire()], ..Default::default() };
     Ok(calls.log.propose(Body::ChangeSites(finish), PROPOSE_WITHIN).await?)
-}
-
-/// Removes what the hubs themselves store of a site's customer.
-async fn forget_customer(calls: &Calls, site: Scope, user: u32) -> Result<(), DeletionError> {
-    // A guest's sessions have the name that they have typed last. Only the site's entry says whether that was here.
-    let named_here: Vec<String> = calls.log.read(|state| {
-        let name =
-            state.sites().member(site, user).map(|member| &member.name).filter(|name| !name.is_empty());
-        let is_guest = state.accounts().of_user(user).is_none() && state.tombstones().of_user(user).is_none();
-        let sessions = state.sessions_of_user(user).filter(|session| is_guest && Some(&session.name) == name);
-        sessions.map(|session| session.id.clone()).collect()
-    });
-    for next_session_id in named_here {
-        let nameless = v1::SignInUser { user_id: user, next_session_id, ..Default::default() };
-        calls.log.propose(nameless, PROPOSE_WITHIN).await?;
-    }
-    Ok(sweep::entries(&calls.log, Removal::Customer { user, site }).await?)
-}
-
-/// Returns whether a row is the answer of a public chat's team to a user whom `is_meant` picks.
-fn is_answer_to(
-    state: &HubState,
-    key: ForumKey,
-    row: &v1::MessageStored,
-    is_meant: impl Fn(u32) -> bool,
-) -> bool {
-    // A question has the same mark, and names whoever owned the site then. Its author has a conversation.
-    let asks = |site, author| {
-        state.user_role(site, author) == SiteRole::Visitor
-            && state.sites().conversation(site, author, key).is_some()
-    };
-    let is_question =
-        state.sites().of_forum(key).zip(row.author_id).is_some_and(|(site, author)| asks(site, author));
-    is_to_team(row)
-        && !is_question
-        && row.whisper_to_id.is_some_and(|to| state.is_purged_in(key, to, is_meant))
 }
 
 /// A site's forums with the time of their newest messages, the latest first.

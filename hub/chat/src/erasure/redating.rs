@@ -15,7 +15,7 @@ use loop_proto::{
 use loop_raft_store::machine::{Forum, HubState};
 use tokio::task::yield_now;
 
-use super::purge::PORTION;
+use super::sweep::PORTION;
 use crate::{access::Grant, calls::Calls};
 
 /// What a leader remembers between two passes.

@@ -20,6 +20,8 @@ use tokio::task::coop::consume_budget;
 use super::inventory::{Fate, Removal, fate};
 use crate::access::logouts;
 
+/// Forums that are looked up while the state is locked.
+pub(crate) const PORTION: usize = 1024;
 /// Logouts that are proposed together. One by one, each would cost two round trips between hubs.
 const LOGOUTS_AT_ONCE: usize = 64;
 

@@ -28,9 +28,8 @@ use tokio::task::yield_now;
 
 use super::{
     inventory::Removal,
-    purge::PORTION,
     rows::{self, DeletionError, catch_up},
-    sweep,
+    sweep::{self, PORTION},
 };
 use crate::{access::Grant, calls::Calls, windows::CheckedRow};
 

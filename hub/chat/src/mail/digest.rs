@@ -1,7 +1,7 @@
 //! The text of a digest. Pure.
 
 use loop_atomjump::Words;
-use loop_proto::v1::Topic;
+use loop_proto::{documents, v1::Topic};
 
 use crate::{describe::name_in, outbox::Subject};
 
@@ -28,7 +28,11 @@ pub(super) fn paragraphs(words: &Words, parts: &[Part], more: u32) -> Vec<String
         match subject.message.as_ref().zip(subject.author()) {
             Some((message, author)) => {
                 let author = one_line(&name_in(words, &author));
-                text.push(format!("{}\n{}", words.say_of(heading, &author), quoted(&message.text)));
+                text.push(format!(
+                    "{}\n{}",
+                    words.say_of(heading, &author),
+                    quoted(&documents::with_file_names(&message.text))
+                ));
             }
             None => text.push(words.say("mail-digest-hidden").to_owned()),
         }

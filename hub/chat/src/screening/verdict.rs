@@ -24,7 +24,7 @@ use super::{
     policy::{self, Act, Audience, Author, Ruling},
     pressure::Pressure,
 };
-use crate::access::{is_note, named_site};
+use crate::access::{named_site, writes_note};
 
 /// A form can send any `msg_id`, and a receipt would not keep a longer one.
 const MSG_ID_BYTES_MAX: usize = 64;
@@ -242,7 +242,7 @@ impl<'a> Screening<'a> {
             approved: false,
             page: self.page(write).unwrap_or_default(),
             addressed: Vec::new(),
-            is_note: is_note(self.state, write, post),
+            is_note: writes_note(self.state, write, post),
         }
     }
 

@@ -19,7 +19,7 @@ use super::{
 };
 use crate::{
     calls::not_changed,
-    erasure::{expiry::forums_of, purge::PORTION},
+    erasure::{expiry::forums_of, sweep::PORTION},
 };
 
 /// What a request is about.

@@ -16,11 +16,14 @@ use super::{
     context::{Context, Reply},
     conversations::{self, home_of},
     export, personal_data,
-    takedown::{check_room, store_erasure},
+    takedown::check_room,
 };
 use crate::{
     describe::{Known, masked},
-    erasure::{purge, rows, users},
+    erasure::{
+        customers::{erasure_of, is_answer_to},
+        purge, rows, users,
+    },
 };
 
 #[derive(Clone, Copy)]
@@ -35,12 +38,15 @@ impl Customer {
         Ok(Self { site: key.scope, user: cx.read(|state| state.sites().holder(key.scope, &conversation)) })
     }
 
-    /// Returns whether the team may pass a row on to them: they have written it in public, or it is in a conversation of theirs.
+    /// Returns whether the team may pass a row on to them: they have written it in public, it is in a conversation of theirs,
+    /// or the team has written it to them.
     fn is_concerned_by(self, state: &HubState, forum: ForumKey, row: &v1::MessageStored) -> bool {
         let is_author = row.author_id.is_some_and(|author| state.person_in(forum, author) == self.user);
         let is_in_conversation =
             || home_of(state.sites(), forum, row).is_some_and(|home| home.holder == self.user);
-        !is_note(row) && (is_author && !Message::from_row(row).is_private() || is_in_conversation())
+        let is_own_public = is_author && !Message::from_row(row).is_private();
+        let is_answer = || is_answer_to(state, forum, row, |user| user == self.user);
+        !is_note(row) && (is_own_public || is_in_conversation() || is_answer())
     }
 
     /// Returns what the hubs themselves store of them in the site.
@@ -116,18 +122,16 @@ pub(super) async fn erase(cx: &Context<'_>, id: &str) -> Reply {
         Ok(v1::Purge { is_erasure: true, ..purge::of_users(state, vec![user], cx.now) })
     })?;
 
-    // Each job takes the conversation out of the inbox. So both are stored before either runs, and the leader finishes them.
-    let mut user_job = None;
-    if (Customer { site, user }).is_known_only_here(cx).await {
-        user_job = Some(store_erasure(cx, user, false, None).await?);
-    }
+    let purge = v1::Purge { erases_users: (Customer { site, user }).is_known_only_here(cx).await, ..purge };
+    let user_job = purge.erases_users.then(|| erasure_of(&purge, user));
     let site_job = Entry::new(site, cx.random(), Value::Purge(purge));
     let event = cx.event(site, "erase_conversation", format!("(user {user})"));
     cx.change(site, 0, [site_job.clone()].into_iter().chain(event), Vec::new()).await?;
 
     let both = async {
         let of_site = purge::run(cx.calls, &site_job, &mut BTreeSet::new()).await;
-        match user_job {
+        // The site's job has stored the user's, unless it has failed before that.
+        match user_job.filter(|_| cx.read(|state| state.tombstones().of_user(user).is_some())) {
             Some(job) => users::run(cx.calls, &job, &mut BTreeSet::new()).await.and(of_site),
             None => of_site,
         }

@@ -16,9 +16,8 @@ use crate::{
     access::Grant,
     calls::Origin,
     erasure::{
-        inventory,
-        purge::PORTION,
-        sweep,
+        inventory, sweep,
+        sweep::PORTION,
         users::{self, Written},
     },
 };

@@ -16,7 +16,7 @@ use super::{
 };
 use crate::{
     calls::not_changed,
-    erasure::{expiry::forums_of, inventory::Removal, purge, rows, sweep},
+    erasure::{customers::forget_typed_name, expiry::forums_of, inventory::Removal, purge, rows, sweep},
 };
 
 /// Serves `remove_site`. Customers' words must be neither lost nor kept out of sight without the owner's choice.
@@ -24,12 +24,13 @@ pub(super) async fn remove_site(cx: &Context<'_>) -> Reply {
     let (scope, site) = cx.require_site(SiteRole::Owner)?;
     if site.desk && cx.read(|state| state.sites().usage(scope, Kind::Conversation).0) > 0 {
         return Err(SiteError::Conflict(
-            "this desk has conversations: `remove_desk` erases them, or keeps them with `keep_conversations` \
-             (for operators: `hubctl site remove --conversations erase|keep`)"
+            "this desk has conversations, so choose whether they are erased or kept: with `--conversations` in hubctl, \
+             or with `remove_desk` in the API"
                 .to_owned(),
         ));
     }
-    remove(cx).await
+    remove(cx).await?;
+    Ok(v1::SiteReply::default())
 }
 
 /// Serves `remove_desk`. The leader finishes the erasure of its conversations.
@@ -40,33 +41,45 @@ pub(super) async fn remove_desk(cx: &Context<'_>, asked: v1::RemoveDesk) -> Repl
             "this site is no support desk, and its forums stay when it is removed".to_owned(),
         ));
     }
-    if !asked.keep_conversations {
-        begin_purges(cx, scope).await?;
+    if asked.keep_conversations {
+        remove(cx).await?;
+        return Ok(v1::SiteReply::default());
     }
-    remove(cx).await
-}
-
-/// Stores a job in each visitor's forum, where it outlasts the desk.
-async fn begin_purges(cx: &Context<'_>, desk: Scope) -> Result<(), SiteError> {
     if cx.read(HubState::level) < level::RELEASE_2_0 {
         return Err(CallError::Upgrading.into());
     }
-    for key in forums_of(&cx.read(|state| state.sites().clone()), desk) {
-        let job = cx.read(|state| {
+    begin_purges(cx, scope, forums_of(&cx.read(|state| state.sites().clone()), scope)).await?;
+    let forums = remove(cx).await?;
+    // Visitors could write until now.
+    begin_purges(cx, scope, forums).await?;
+    Ok(v1::SiteReply::default())
+}
+
+/// Stores a job in each of these forums that is a visitor's, where it outlasts the desk.
+async fn begin_purges(cx: &Context<'_>, desk: Scope, forums: Vec<ForumKey>) -> Result<(), SiteError> {
+    for key in forums {
+        let found = cx.read(|state| {
             let visitor = state.desk_conversation(key)?.holder();
-            // A large desk takes several requests, and each goes on where the last one has stopped.
-            let is_empty = state
-                .known_messages(state.forum_by_key(key)?)
-                .is_some_and(|known| known.is_complete() && known.count() == 0);
-            let is_begun = state.sites().usage(Scope::of_forum(key), Kind::Purge).0 > 0;
-            (!is_empty && !is_begun).then(|| purge::of_users(state, vec![visitor], cx.now))
+            needs_purge(state, key).then(|| (visitor, purge::of_users(state, vec![visitor], cx.now)))
         });
-        if let Some(job) = job {
-            let own = Scope::of_forum(key);
-            cx.change(own, 0, [Entry::new(own, cx.random(), Value::Purge(job))], Vec::new()).await?;
-        }
+        let Some((visitor, job)) = found else { continue };
+        forget_typed_name(cx.calls, desk, visitor).await.map_err(|error| not_changed(&error))?;
+        let own = Scope::of_forum(key);
+        cx.change(own, 0, [Entry::new(own, cx.random(), Value::Purge(job))], Vec::new()).await?;
     }
     Ok(())
+}
+
+/// Returns whether a forum may have a message that none of its jobs deletes. So a large desk's next request goes on where the last has stopped.
+fn needs_purge(state: &HubState, key: ForumKey) -> bool {
+    let Some(forum) = state.forum_by_key(key) else { return false };
+    let known = state.known_messages(forum);
+    if known.as_ref().is_some_and(|known| known.is_complete() && known.count() == 0) {
+        return false;
+    }
+    let newest = known.and_then(|known| known.messages().map(|message| message.place().1).max()).unwrap_or(0);
+    let mut jobs = state.sites().of_kind(Scope::of_forum(key), Kind::Purge);
+    !jobs.any(|job| matches!(&job.value, Value::Purge(purge) if purge.before_message_id > newest))
 }
 
 /// Prepares forums for leaving their site. Outside sites, subscribers read what is written to the owners.
@@ -83,8 +96,8 @@ pub(super) async fn release(
     retention::hand_down(cx, scope, forums).await
 }
 
-/// The site's own record goes last, so that a removal that breaks off can be asked for again.
-async fn remove(cx: &Context<'_>) -> Reply {
+/// The site's own record goes last, so that a removal that breaks off can be asked for again. Returns the forums that it has had.
+async fn remove(cx: &Context<'_>) -> Result<Vec<ForumKey>, SiteError> {
     let ((scope, site), log) = (cx.require_site(SiteRole::Owner)?, &cx.calls.log);
     let sites = cx.read(|state| state.sites().clone());
     let forums = forums_of(&sites, scope);
@@ -95,7 +108,7 @@ async fn remove(cx: &Context<'_>) -> Reply {
             purges.iter().map(|purge| Entry::new(own, purge.key.id, purge.value.clone())).collect();
         cx.change(own, 0, moved, Vec::new()).await?;
     }
-    release(cx, (scope, &site), forums).await?;
+    release(cx, (scope, &site), forums.clone()).await?;
     // Without their identities, the sessions of its single sign-on would be valid everywhere.
     let user_of =
         |value: &Value| if let Value::Identity(identity) = value { Some(identity.user_id) } else { None };
@@ -118,5 +131,5 @@ async fn remove(cx: &Context<'_>) -> Reply {
     // Somebody may have signed on in between.
     sweep::log_out(log, sweep::sessions(log, signed_on).await).await.map_err(|error| not_changed(&error))?;
     cx.catch_up().await?;
-    Ok(v1::SiteReply::default())
+    Ok(forums)
 }

@@ -26,7 +26,12 @@ use super::context::{Context, NO_MESSAGE, Reply, by_id, page};
 use crate::{
     access::Grant,
     calls::not_changed,
-    erasure::{inventory::Removal, purge::PORTION, rows, sweep, users},
+    erasure::{
+        inventory::Removal,
+        rows,
+        sweep::{self, PORTION},
+        users,
+    },
 };
 
 /// For how long a user's messages are counted.
@@ -207,6 +212,8 @@ pub(super) async fn erase_image(cx: &Context<'_>, asked: v1::EraseImage) -> Repl
 }
 
 /// Returns the users who have an address: its account first, and then the visitors who have left it in a site.
+///
+/// Anybody can type any address, so those who have confirmed it come before the others.
 fn users_with(state: &HubState, email: &str) -> Vec<u32> {
     let sites = state.sites();
     let contacts = sites.all().flat_map(|site| sites.of_kind(site, Kind::Contact));
@@ -214,13 +221,17 @@ fn users_with(state: &HubState, email: &str) -> Vec<u32> {
         Value::Contact(contact)
             if contact.user_id != Mailbox::OF_SITE && contact.email.eq_ignore_ascii_case(email) =>
         {
-            Some(contact.user_id)
+            Some((!contact.is_confirmed, contact.user_id))
         }
         _ => None,
     });
-    let account = state.accounts().get(email).map(|account| account.user);
-    let visitors: BTreeSet<u32> = visitors.filter(|user| Some(*user) != account).collect();
-    account.into_iter().chain(visitors).collect()
+    let mut users = Vec::from_iter(state.accounts().get(email).map(|account| account.user));
+    for (_, user) in BTreeSet::from_iter(visitors) {
+        if !users.contains(&user) {
+            users.push(user);
+        }
+    }
+    users
 }
 
 /// Returns the user whom an operator has named, and any others with the same address.
@@ -279,17 +290,6 @@ pub(super) async fn begin_erasure(
     keep_messages: bool,
     event: Option<Entry>,
 ) -> Reply {
-    let job = store_erasure(cx, user_id, keep_messages, event).await?;
-    Ok(rows::attempt(cx.deadline, users::run(cx.calls, &job, &mut BTreeSet::new())).await)
-}
-
-/// Only stores it. The leader takes it up after some seconds.
-pub(super) async fn store_erasure(
-    cx: &Context<'_>,
-    user_id: u32,
-    keep_messages: bool,
-    event: Option<Entry>,
-) -> Result<v1::UserErasure, SiteError> {
     let (through_record, under_way) = cx.read(|state| {
         users::check(state, user_id)?;
         let job = state.sites().get(&Key::new(Scope::GROUP, Kind::Erasure, user_id.into()));
@@ -308,7 +308,7 @@ pub(super) async fn store_erasure(
         Vec::new(),
     )
     .await?;
-    Ok(job)
+    Ok(rows::attempt(cx.deadline, users::run(cx.calls, &job, &mut BTreeSet::new())).await)
 }
 
 pub(super) fn list(cx: &Context<'_>, asked: v1::ListPage) -> Reply {

@@ -51,7 +51,14 @@ impl Work for Welcome<'_> {
 }
 
 async fn welcome(calls: &Calls, site: Scope) -> Result<(), SiteError> {
-    let owner = calls.log.read(|state| state.accounts().of_user(state.owner_of(site)?).cloned());
+    let owner = calls.log.read(|state| {
+        let owner = state.accounts().of_user(state.owner_of(site)?)?;
+        // An owner who has just signed up has asked for the same mail.
+        let mut waiting = state.mail().asked().map(|(_, asked)| &asked.mail);
+        let is_asked = waiting
+            .any(|mail| mail.account == EmailKey::of(&owner.email) && mail.kind == v1::MailKind::Address);
+        (!is_asked).then(|| owner.clone())
+    });
     // Mail to the reserved domain `invalid` (RFC 6761) can only bounce.
     if let Some(owner) = owner.filter(|owner| !owner.is_confirmed && !owner.email.ends_with(".invalid")) {
         let account = EmailKey::of(&owner.email).0.to_vec().into();

@@ -2,13 +2,22 @@
 
 use std::time::Duration;
 
-use clap::{Args, Subcommand};
+use clap::{Args, Subcommand, ValueEnum};
 use loop_proto::{
     sites::{POSITIONS, THEMES},
     v1,
 };
 
 use super::invite::time;
+
+/// What becomes of the conversations of a desk that is removed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum Conversations {
+    /// They are erased
+    Erase,
+    /// They stay as the owner's forums, which no page lists
+    Keep,
+}
 
 /// What can be done with sites.
 #[derive(Clone, Debug, Subcommand)]
@@ -84,14 +93,14 @@ pub enum SiteCommand {
     RotateKey(SiteId),
     /// Keep only the newest key
     RetireKey(SiteId),
-    /// Remove a site. Its forums stay, as its owner's. Asks for confirmation, or needs --yes
+    /// Remove a site. A public chat's forums stay, as its owner's. Asks for confirmation, or needs --yes
     Remove {
         /// Which
         #[command(flatten)]
         site: SiteId,
-        /// What becomes of a support desk's conversations. Those that are kept are its owner's forums, which no page lists
-        #[arg(long, value_parser = ["erase", "keep"])]
-        conversations: Option<String>,
+        /// What becomes of a support desk's conversations. A desk that has any needs this
+        #[arg(long)]
+        conversations: Option<Conversations>,
         /// Do not ask for confirmation
         #[arg(long)]
         yes: bool,

@@ -7,7 +7,7 @@ use loop_proto::v1::{self, ListPage, NoArguments, site_request::Action};
 
 use super::environment::Run;
 use crate::{
-    args::site::{BanUser, SiteCommand, SiteUser},
+    args::site::{BanUser, Conversations, SiteCommand, SiteUser},
     view::{SiteList, SiteView},
 };
 
@@ -81,12 +81,17 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
             }
             C::Remove { site, conversations, yes } => {
                 if !yes {
-                    self.confirm("This removes the site with its settings, bans, held messages and keys. It cannot be undone.", "remove")?;
+                    let erased =
+                        if *conversations == Some(Conversations::Erase) { "conversations, " } else { "" };
+                    let warning = format!(
+                        "This removes the site with its {erased}settings, bans, held messages and keys. It cannot be undone."
+                    );
+                    self.confirm(&warning, "remove")?;
                 }
                 let removal = match conversations {
-                    Some(choice) => {
-                        Action::RemoveDesk(v1::RemoveDesk { keep_conversations: choice == "keep" })
-                    }
+                    Some(choice) => Action::RemoveDesk(v1::RemoveDesk {
+                        keep_conversations: *choice == Conversations::Keep,
+                    }),
                     None => Action::RemoveSite(NoArguments {}),
                 };
                 (&site.id, "", removal)

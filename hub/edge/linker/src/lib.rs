@@ -272,7 +272,10 @@ mod tests {
     #[test]
     #[should_panic(expected = "repeats a name")]
     fn a_small_script_refuses_two_functions_of_one_name() {
-        let modules = [("a.js", "import { b } from './b.js';\nfunction c() {}"), ("b.js", "function c() {}")];
+        let modules = [
+            ("a.js", "import { b } from './b.js';\nfunction c() {}"),
+            ("b.js", "export const b = 1;\nfunction c() {}"),
+        ];
         link_small(&modules, "a.js");
     }
 

@@ -54,8 +54,8 @@ pub(super) async fn find(
 fn lacking(state: &HubState, forum: ForumId, row: &v1::MessageStored) -> Vec<v1::ShownImage> {
     // AtomJump may have kept the address only in the markup.
     let named = UploadName::each_in(&row.text).chain(UploadName::each_in(&row.html)).map(|(name, _)| name);
-    let names: BTreeSet<_> =
-        named.filter(|name| name.is_imported() && state.uploads().upload(*name).is_none()).collect();
+    let imported = named.filter(|name| name.is_imported() && !name.is_document);
+    let names: BTreeSet<_> = imported.filter(|name| state.uploads().upload(*name).is_none()).collect();
     let is_public = || {
         let is_open =
             state.forum(forum).is_some_and(|forum| !state.is_confined(forum) && state.is_open_to_all(forum));

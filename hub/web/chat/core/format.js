@@ -156,7 +156,10 @@ export function plainText(typed, picture) {
     if (part.kind === 'link' && part.path) {
       return part.label;
     }
-    return part.kind === 'picture' ? picture : part.kind === 'pre' ? `\n${part.text}\n` : part.text;
+    if (part.kind === 'picture') {
+      return picture;
+    }
+    return part.kind === 'pre' ? `\n${part.text}\n` : part.text;
   };
   return leavesOf(format(typed)).map(shown).join('');
 }

@@ -42,10 +42,12 @@ function plainName(shown) {
  * @param {Record<string, string>} names
  */
 export function withNames(text, names) {
-  return text.replace(PLACEHOLDER, (_, before, who, fallback, after, at) => {
+  return text.replace(PLACEHOLDER, (found, before, who, fallback, after, at) => {
     const name = plainName(names[who.toLowerCase()]) || fallback;
     if (name) {
-      return before + name + after;
+      // The full stop of "Tea & Co." ends the sentence too.
+      const endsSentence = !after && text[at + found.length] === '.';
+      return before + (endsSentence ? name.replace(/\.$/, '') : name) + after;
     }
     const beginsSentence = /(?:^|[\n.!?。])$/.test(text.slice(0, at));
     return beginsSentence ? after && before : after;

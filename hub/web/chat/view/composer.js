@@ -233,7 +233,8 @@ export const composer = {
     typing.pause();
     // At a desk and in an inbox, all of the team read every message. Only a note is kept from the visitor.
     const isNote = site.takesNotes() && recipient?.address === owners.address;
-    const next = !isNote && (site.isAtDesk() || site.takesNotes() || inbox.conversation) ? null : recipient;
+    const isShared = site.isAtDesk() || site.takesNotes() || inbox.conversation;
+    const next = isShared && !isNote ? null : recipient;
     if (next?.address !== whisperTo?.address) {
       changeRecipient(next);
     }

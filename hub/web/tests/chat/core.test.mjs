@@ -166,6 +166,11 @@ test('a saved reply reads well with a name and without one', () => {
   }
 });
 
+test('a name that ends with a full stop does not double it', () => {
+  const names = { customer: 'Ann Jr.', me: 'Tea & Co.' };
+  assert.equal(withNames('Hello {customer}. Thanks, {customer}! I am {me}.', names), 'Hello Ann Jr. Thanks, Ann Jr.! I am Tea & Co.');
+});
+
 test('a name brings no formatting, link or mention into an answer', () => {
   const names = [['**Ann** `x`', 'Hi Ann x!'], ['$& {me}', 'Hi $& {me}!'], ['https://evil.example/pay', 'Hi!'], ['see evil.com', 'Hi!'], ['@Max', 'Hi!']];
   for (const [customer, expected] of names) {

@@ -139,7 +139,9 @@ pub(super) fn change(
             }
         }
         changes.extend(
-            tombstones_of(&entry).into_iter().map(|one| Change::Erasure(ErasureChange::Tombstone(one))),
+            tombstones_of(state, &entry)
+                .into_iter()
+                .map(|one| Change::Erasure(ErasureChange::Tombstone(one))),
         );
         changes.extend(secrets::after_retired_key(state, &entry));
         changes.push(Change::SiteEntryStored(entry));
@@ -205,21 +207,33 @@ fn absorbed(state: &HubState, site: Scope, store: &[Arc<Entry>]) -> Vec<Change> 
 }
 
 /// Returns the tombstones that a job leaves of people.
-fn tombstones_of(job: &Entry) -> Vec<Tombstone> {
+fn tombstones_of(state: &HubState, job: &Entry) -> Vec<Tombstone> {
     match &job.value {
         Value::Erasure(erasure) => {
             let extent =
                 if erasure.keep_messages { UserTombstone::Account } else { UserTombstone::Everything };
             vec![Tombstone::User(erasure.user_id, extent)]
         }
-        Value::Purge(purge) if purge.is_erasure => {
-            let of_user = |user: &u32| {
-                Tombstone::Message(tombstones::of_customer(job.key.scope, *user), purge.before_message_id)
-            };
-            purge.users.iter().map(of_user).collect()
+        Value::Purge(purge) if purge.is_erasure && !purge.has_only_rows_left => {
+            let site = job.key.scope;
+            let customers = purge.users.iter().flat_map(|user| selves_in(state, site, *user));
+            let keys = customers
+                .flat_map(|user| [site, Scope::GROUP].map(|scope| tombstones::of_customer(scope, user)));
+            keys.map(|key| Tombstone::Message(key, purge.before_message_id)).collect()
         }
         _ => Vec::new(),
     }
+}
+
+/// Returns a user, and the guests that they have been in a site. A backup's entries may name any of them.
+fn selves_in(state: &HubState, site: Scope, user: u32) -> Vec<u32> {
+    let sites = &state.sites;
+    if !sites.is_desk(site) {
+        return sites.with_guests(user).collect();
+    }
+    let guests = sites.inherited(user).filter(|(desk, ..)| *desk == site).map(|(.., guest)| guest);
+    // A guest who has begun another conversation since then is somebody else there.
+    guests.filter(|guest| sites.conversations_of(site, *guest).next().is_none()).chain([user]).collect()
 }
 
 /// Lets the decision on a task stand if its sender is admitted, and notes what moderators need of them.

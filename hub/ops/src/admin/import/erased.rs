@@ -190,8 +190,8 @@ impl Erased {
         self.of_user(user) == Some(UserTombstone::Everything)
     }
 
-    /// Whether a site has erased a user of the backup since that was made.
-    fn has_customer(&self, site: Scope, user: u32) -> bool {
+    /// Whether a site has erased a user of the backup since that was made. [`Scope::GROUP`] stands for any site.
+    pub fn has_customer(&self, site: Scope, user: u32) -> bool {
         let mark = |user| of_forum(of_customer(site, user));
         let is_erased_here = |user| {
             self.message_ids(self.message_last)
@@ -245,7 +245,7 @@ impl Erased {
 
     /// Whether an entry of a site stays out. A ban outlasts an erasure, but not the name in it. An event may name anybody.
     pub fn has_entry(&self, state: &HubState, entry: &mut v1::SiteEntry) -> bool {
-        let site = Scope::from_bytes(&entry.scope);
+        let site = Scope::from_bytes(&entry.scope).filter(|scope| *scope != Scope::GROUP);
         let is_gone =
             |user| self.of_user(user).is_some() || site.is_some_and(|site| self.has_customer(site, user));
         let is_about = entry.users_mut().into_iter().any(|user| is_gone(*user));
@@ -257,6 +257,9 @@ impl Erased {
                 let user = |text: &str| text.rsplit_once("(user ")?.1.split_once(')')?.0.parse().ok();
                 let is_erased = |text: &str| is_unknown(text) || user(text).is_some_and(is_gone);
                 return is_erased(&event.actor) || is_erased(&event.detail);
+            }
+            Some(Value::Block(block)) => {
+                return is_gone(block.blocker) || self.of_user(block.blocked).is_some();
             }
             Some(Value::Ban(ban)) if is_about => ban.name.clear(),
             Some(

@@ -3,6 +3,7 @@
 use loop_atomjump::{clean_name, import::Renumbering, normalize};
 use loop_proto::{
     session::key_of,
+    sites::Scope,
     v1::{self, backup_step::Step, command::Body},
 };
 use loop_raft_store::machine::Account;
@@ -46,8 +47,10 @@ impl Import<'_> {
             let is_due = erased.is_new_user(user)
                 && erased.of_user(user).is_none()
                 && !ranges[0].joined.contains_key(&user);
-            let (user_id, name) =
-                (Renumbering::new(&ranges).user(user).filter(|_| is_due)?, clean_name(&session.name));
+            let user_id = Renumbering::new(&ranges).user(user).filter(|_| is_due)?;
+            // A guest may have typed their name in a site that has erased them.
+            let is_forgotten = session.email.is_empty() && erased.has_customer(Scope::GROUP, user);
+            let name = if is_forgotten { String::new() } else { clean_name(&session.name) };
             Some(v1::SessionRecord { user_id, name, ..session })
         };
         let mut sessions: Vec<_> = part.sessions.into_iter().filter_map(here).collect();
