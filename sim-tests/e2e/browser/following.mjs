@@ -68,8 +68,9 @@ async function losesSignOn(someone, origin) {
   await someone.sees('my parcel');
   const ses = await someone.place.locator('#ses').inputValue();
   await fetch(`${hubs[0]}/logout.php`, { method: 'POST', body: new URLSearchParams({ ses }) });
-  await someone.place.locator('#site-said').filter({ hasText: 'Your login has ended' }).waitFor();
+  // The page begins anew without the messages, and then asks for its status again.
   await someone.seesNoMore('my parcel');
+  await someone.place.locator('#site-said').filter({ hasText: 'Your login has ended' }).waitFor();
   assert.equal(await someone.place.locator('#message').isVisible(), false);
 
   // He signs on again, and then logs out of the shop in another tab.
