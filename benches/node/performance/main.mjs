@@ -9,12 +9,13 @@ import { isDeepStrictEqual, parseArgs } from 'node:util';
 import { measureCluster } from './cluster.mjs';
 import { measureDesk } from './desk.mjs';
 import { measureDistance } from './distance.mjs';
+import { measureFeatures } from './features.mjs';
 import { measureGrowth } from './growth.mjs';
 import { REPOSITORY, writePages } from './pages.mjs';
 import { run, stopAll, timed, until } from './processes.mjs';
 import { measureProjection } from './projection.mjs';
 import {
-  checkBudget, reportCluster, reportDesk, reportDistance, reportGrowth, reportProjection, reportRequests, reportWatchers,
+  checkBudget, reportCluster, reportDesk, reportDistance, reportFeatures, reportGrowth, reportProjection, reportRequests, reportWatchers,
 } from './report.mjs';
 import { measureRequests } from './requests.mjs';
 import { SIZES } from './rounds.mjs';
@@ -30,6 +31,7 @@ const PARTS = {
   desk: { measure: measureDesk, report: reportDesk },
   cluster: { measure: measureCluster, report: reportCluster },
   growth: { measure: measureGrowth, report: reportGrowth },
+  features: { measure: measureFeatures, report: reportFeatures },
   distance: { measure: measureDistance, report: reportDistance },
   projection: { measure: measureProjection, report: reportProjection },
 };

@@ -15,6 +15,7 @@ import { median } from './rounds.mjs';
  * @property {Awaited<ReturnType<typeof import('./watchers.mjs').measureWatchers>>} watchers
  * @property {Awaited<ReturnType<typeof import('./desk.mjs').measureDesk>>} desk
  * @property {Awaited<ReturnType<typeof import('./cluster.mjs').measureCluster>>} cluster
+ * @property {Awaited<ReturnType<typeof import('./features.mjs').measureFeatures>>} features
  * @property {Awaited<ReturnType<typeof import('./distance.mjs').measureDistance>>} distance
  * @property {Awaited<ReturnType<typeof import('./projection.mjs').measureProjection>>} projection
  */
@@ -168,6 +169,29 @@ export function reportDesk({ desk: { small, large }, size }) {
     tables: { desk: table(['p50 ms', `${rounded(size.conversations)} conversations`, `${SMALL_DESK} conversations`, 'ratio'], rows) },
     figures: {},
     targets: [target('search in the large desk ÷ in the small one', median(ratios(large, small, 'search')), '≤', 3)],
+  };
+}
+
+/** @type {(results: Results) => Report} */
+export function reportFeatures({ features: { baseline, rounds: { young, old } }, size }) {
+  const names = Object.keys(old[0]);
+  const inLists = (/** @type {string} */ name) => median(old.map((round) => round[name] / round[baseline]));
+  const ageing = (/** @type {string} */ name) => median(ratios(old, young, name));
+  const head = ['p50 ms', `${rounded(size.youngMessages)} messages`, `${rounded(size.oldMessages)} messages`, 'old ÷ young', 'old ÷ a cached list'];
+  const rows = names.map((name) => [name, typical(young, name), typical(old, name), twoDecimals(ageing(name)), rounded(inLists(name))]);
+
+  /** @type {(pattern: RegExp, bound: number) => string[]} */
+  const targetsFor = (pattern, bound) => names.filter((name) => pattern.test(name)).map((name) => target(`${name} ÷ a cached list`, inLists(name), '≤', bound));
+  const [worst] = names.toSorted((one, other) => ageing(other) - ageing(one));
+  return {
+    tables: { features: table(head, rows) },
+    figures: {},
+    targets: [
+      ...targetsFor(/^counts/, 4),
+      ...targetsFor(/^a search/, 10),
+      ...targetsFor(/old messages/, 5),
+      target(`old ÷ young of the worst feature, ${worst}`, ageing(worst), '≤', 2),
+    ],
   };
 }
 

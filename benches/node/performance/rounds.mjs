@@ -13,12 +13,12 @@
 export const SIZES = {
   full: {
     rounds: 7, roundMs: 2000, forums: 200, messagesEach: 100, messages: 1_000_000, watchers: 5000, pushes: 60, conversations: 10_000,
-    budgetMib: 256,
+    budgetMib: 256, youngMessages: 5000, oldMessages: 500_000,
   },
   // This size only shows that the parts work. Its figures mean nothing.
   tiny: {
     rounds: 1, roundMs: 200, forums: 4, messagesEach: 25, messages: 600, watchers: 200, pushes: 10, conversations: 150,
-    budgetMib: 256,
+    budgetMib: 256, youngMessages: 1100, oldMessages: 1200,
   },
 };
 
