@@ -5,10 +5,14 @@
 use std::io::Cursor;
 
 use image::{
-    DynamicImage, ImageDecoder, ImageError, ImageFormat, ImageReader, Limits, codecs::jpeg::JpegEncoder,
-    imageops::FilterType, metadata::Orientation,
+    ColorType, DynamicImage, ImageDecoder, ImageError, ImageFormat, ImageReader, Limits, RgbImage,
+    codecs::jpeg::JpegEncoder, imageops::FilterType, metadata::Orientation,
 };
 use loop_proto::uploads::UPLOAD_BYTES_MAX;
+use zune_jpeg::{
+    JpegScale,
+    zune_core::{bytestream::ZCursor, options::DecoderOptions},
+};
 
 /// Widest and highest picture that is read, pixels.
 const SIDE_MAX: u32 = 12_000;
@@ -73,11 +77,9 @@ pub fn prepare(sent: &[u8]) -> Result<Picture, Unusable> {
 }
 
 fn prepare_in(sizes: &Sizes, sent: &[u8]) -> Result<Picture, Unusable> {
-    let (picture, orientation) = decode(sent)?;
-    // Turning a picture copies it, so it is made smaller first.
-    let mut large = shrink(picture, orientation, sizes.large);
-    large.apply_orientation(orientation);
-    let small = encode(&shrink(large.clone(), Orientation::NoTransforms, sizes.small), SMALL_QUALITY)?;
+    let large = decode(sent, sizes.large)?;
+    let small_size = fitting((large.width(), large.height()), sizes.small);
+    let small = encode(&shrink(large.clone(), small_size), SMALL_QUALITY)?;
     for quality in LARGE_QUALITIES {
         let large = encode(&large, quality)?;
         if (small.len() + large.len()) as u64 <= sizes.bytes_max {
@@ -87,9 +89,9 @@ fn prepare_in(sizes: &Sizes, sent: &[u8]) -> Result<Picture, Unusable> {
     Err(Unusable::TooDetailed)
 }
 
-/// Returns the picture, on white where it is transparent, and how it must be turned. Its format follows from its first bytes, and its
-/// size is checked before any pixel is read.
-fn decode(sent: &[u8]) -> Result<(DynamicImage, Orientation), Unusable> {
+/// Returns the picture upright, within these widths, and on white where it is transparent. Its format follows from its first bytes, and
+/// its size is checked before any pixel is read.
+fn decode(sent: &[u8], widths: Widths) -> Result<DynamicImage, Unusable> {
     if matches!(sent.get(4..12), Some(b"ftypheic" | b"ftypheix" | b"ftypmif1")) {
         return Err(Unusable::Heic);
     }
@@ -100,6 +102,7 @@ fn decode(sent: &[u8]) -> Result<(DynamicImage, Orientation), Unusable> {
     if !reader.format().is_some_and(|format| known.contains(&format)) {
         return Err(Unusable::NoPicture);
     }
+    let is_jpeg = reader.format() == Some(ImageFormat::Jpeg);
     let mut limits = Limits::no_limits();
     limits.max_image_width = Some(SIDE_MAX);
     limits.max_image_height = Some(SIDE_MAX);
@@ -111,7 +114,33 @@ fn decode(sent: &[u8]) -> Result<(DynamicImage, Orientation), Unusable> {
         return Err(Unusable::TooLarge);
     }
     let orientation = decoder.orientation().unwrap_or(Orientation::NoTransforms);
-    Ok((on_white(DynamicImage::from_decoder(decoder).map_err(unusable)?), orientation))
+    let size = fitting_once_turned((width, height), orientation, widths);
+    let picture =
+        match reduction(width, size.0).filter(|_| is_jpeg && decoder.color_type() == ColorType::Rgb8) {
+            Some(scale) => decode_reduced(sent, scale)?,
+            None => on_white(DynamicImage::from_decoder(decoder).map_err(unusable)?),
+        };
+    // Turning a picture copies it, so it is made smaller first.
+    let mut picture = shrink(picture, size);
+    picture.apply_orientation(orientation);
+    Ok(picture)
+}
+
+/// Returns the smallest scale at which a JPEG of this width still has the wanted one.
+fn reduction(width: u32, wanted: u32) -> Option<JpegScale> {
+    let scales = [JpegScale::Eighth, JpegScale::Quarter, JpegScale::ThreeEighths, JpegScale::Half];
+    scales
+        .into_iter()
+        .find(|scale| width as usize * scale.numerator() >= wanted as usize * scale.denominator())
+}
+
+/// Decodes a JPEG in colour at a part of its size, which takes less time and memory than all its pixels.
+fn decode_reduced(jpeg: &[u8], scale: JpegScale) -> Result<DynamicImage, Unusable> {
+    let options = DecoderOptions::default().set_strict_mode(false).jpeg_set_scale(scale);
+    let mut decoder = zune_jpeg::JpegDecoder::new_with_options(ZCursor::new(jpeg), options);
+    let pixels = decoder.decode().map_err(|_| Unusable::Damaged)?;
+    let (width, height) = decoder.output_dimensions().ok_or(Unusable::Damaged)?;
+    RgbImage::from_raw(width as u32, height as u32, pixels).map(DynamicImage::from).ok_or(Unusable::Damaged)
 }
 
 fn unusable(error: ImageError) -> Unusable {
@@ -138,13 +167,15 @@ fn on_white(picture: DynamicImage) -> DynamicImage {
     DynamicImage::ImageRgba8(pixels)
 }
 
-/// Scales a picture down, so that it is at most as wide as it may be once it is turned.
-fn shrink(mut picture: DynamicImage, orientation: Orientation, widths: Widths) -> DynamicImage {
+/// Returns the size at which a picture is at most as wide as it may be once it is turned.
+fn fitting_once_turned(size: (u32, u32), orientation: Orientation, widths: Widths) -> (u32, u32) {
     use Orientation::{Rotate90, Rotate90FlipH, Rotate270, Rotate270FlipH};
     let is_sideways = matches!(orientation, Rotate90 | Rotate270 | Rotate90FlipH | Rotate270FlipH);
     let turned = |(width, height)| if is_sideways { (height, width) } else { (width, height) };
-    let (width, height) = turned(fitting(turned((picture.width(), picture.height())), widths));
+    turned(fitting(turned(size), widths))
+}
 
+fn shrink(mut picture: DynamicImage, (width, height): (u32, u32)) -> DynamicImage {
     // A good filter takes a multiple of a large picture's memory, so a quick one brings it near its size.
     if picture.width() > 4 * width {
         picture = picture.thumbnail_exact(2 * width, 2 * height);
@@ -169,7 +200,7 @@ fn encode(picture: &DynamicImage, quality: u8) -> Result<Vec<u8>, Unusable> {
 
 #[cfg(test)]
 mod tests {
-    use image::{ImageEncoder, Rgb, RgbImage, Rgba, RgbaImage};
+    use image::{ImageEncoder, Rgb, Rgba, RgbaImage};
 
     use super::*;
 
@@ -223,6 +254,22 @@ mod tests {
         assert_eq!(atomjumps((1600, 800)), [(800, 400), (1280, 640)]);
         assert_eq!(atomjumps((900, 1800)), [(450, 900), (720, 1440)]);
         assert_eq!(atomjumps((60, 40)), [(60, 40), (60, 40)]);
+    }
+
+    #[test]
+    fn a_large_jpeg_has_the_same_size_and_colours_at_each_reduction() {
+        for (width, height) in [(257, 129), (343, 171), (515, 257), (1031, 515), (301, 603)] {
+            let picture = flag(width, height);
+            let [reduced, whole] = [ImageFormat::Jpeg, ImageFormat::Png]
+                .map(|format| decode(&file(&picture, format), TENTH.large).unwrap().to_rgb8());
+            assert!(reduction(width, reduced.width()).is_some());
+            assert_eq!(reduced.dimensions(), whole.dimensions());
+            let difference: usize =
+                reduced.iter().zip(&*whole).map(|(one, other)| usize::from(one.abs_diff(*other))).sum();
+            assert!(difference < 4 * whole.len(), "{width} by {height}");
+        }
+        let grey = DynamicImage::from(flag(600, 300).to_luma8());
+        assert_eq!(sizes(&file(&grey, ImageFormat::Jpeg)), [(80, 40), (128, 64)]);
     }
 
     #[test]
