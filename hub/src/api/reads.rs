@@ -45,7 +45,10 @@ impl HubGateway {
             }
             Query::Message(id) => Reply::Message(Box::new(calls.get(asker, id, deadline).await?)),
             Query::Search(wanted) => Reply::Search(calls.search_pages(asker, wanted, deadline).await?),
-            Query::Counts(forums) => Reply::Counts(calls.count(asker.client, forums, deadline).await?),
+            Query::Counts(forums) => {
+                self.limits.load(&asker, calls.uncached_among(&forums))?;
+                Reply::Counts(calls.count(asker.client, forums, deadline).await?)
+            }
             Query::Unread { marker, .. } => {
                 let may_ask =
                     || admission.payer.as_ref().is_some_and(|payer| self.limits.read_of_peers(payer).is_ok());

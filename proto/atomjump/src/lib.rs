@@ -94,4 +94,4 @@ pub use text::{Rules as TextRules, has_link};
 pub use view::ROW_BYTES_MAX;
 pub use view::{ReadView, Row, Viewer, WriteView};
 pub use whole::Whole;
-pub use window::{ForumWindow, NameQuery, Rows, SUBSCRIPTIONS_MAX};
+pub use window::{ForumWindow, NameQuery, Rows, SUBSCRIPTIONS_MAX, Tally};

@@ -11,7 +11,7 @@ use loop_proto::v1;
 use crate::{
     guests::Guests,
     list::{KeptList, ListForm},
-    names,
+    names, normalize,
     notes::is_note,
     request::is_nobodys,
     shown::{Changed, KeptChange, Shown},
@@ -89,12 +89,18 @@ pub struct Row {
     pub message: v1::MessageStored,
     name_key: OnceLock<Box<str>>,
     content: OnceLock<u64>,
+    searched_text: OnceLock<Box<str>>,
 }
 
 impl Row {
     /// Wraps a row.
     pub fn new(message: v1::MessageStored) -> Arc<Self> {
-        Arc::new(Self { message, name_key: OnceLock::new(), content: OnceLock::new() })
+        Arc::new(Self {
+            message,
+            name_key: OnceLock::new(),
+            content: OnceLock::new(),
+            searched_text: OnceLock::new(),
+        })
     }
 
     /// The same row, shown no more.
@@ -110,6 +116,20 @@ impl Row {
     /// What the author's name looks like, for comparing.
     pub fn name_key(&self) -> &str {
         self.name_key.get_or_init(|| names::look(&self.message.author_name).into())
+    }
+
+    /// Returns its text as searches compare it. If that has to be made first, `made` gets its bytes.
+    pub(crate) fn searched_text(&self, made: impl FnOnce(usize)) -> &str {
+        self.searched_text.get_or_init(|| {
+            let text = normalize::for_search(&self.message.text);
+            made(text.len());
+            text.into()
+        })
+    }
+
+    /// Returns the bytes of the text that is kept for searches. [`Self::bytes`] leaves these out.
+    pub(crate) fn searched_bytes(&self) -> usize {
+        self.searched_text.get().map_or(0, |text| text.len())
     }
 
     /// Stands for what readers are shown of it, in this process: whoever was shown a row with another one must be shown this one.

@@ -6,16 +6,20 @@
 
 mod older_names;
 mod resizing;
+mod tally;
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
     ops::Bound,
-    sync::{Arc, OnceLock},
+    sync::{
+        Arc, OnceLock,
+        atomic::{AtomicUsize, Ordering},
+    },
 };
 
 use loop_proto::v1::{self, fact::Kind};
 
-pub use self::older_names::NameQuery;
+pub use self::{older_names::NameQuery, tally::Tally};
 use crate::{
     name_holders::{Coverage, NameHolders, OlderNames},
     names, new_rows,
@@ -64,6 +68,9 @@ pub struct ForumWindow {
     capacity: usize,
     /// What `messages` cost in memory.
     bytes: usize,
+    /// Searches have added texts of so many bytes to `messages`.
+    searched_bytes: AtomicUsize,
+    tally: Tally,
     /// In the order of their tasks.
     pending: VecDeque<Pending>,
     /// Messages as the pending executions leave them, and the last task that had a hand in each.
@@ -96,6 +103,7 @@ impl ForumWindow {
         window.times = loaded.messages.iter().map(|message| (message.id, message.shouted_at_s)).collect();
         window.messages = loaded.messages.into_iter().map(Row::new).map(|row| (row.key(), row)).collect();
         window.bytes = window.messages.values().map(|row| row.bytes()).sum();
+        window.messages.values().for_each(|row| window.tally.add(&row.message));
         if !loaded.is_complete {
             window.floor = window.messages.first_key_value().map(|(key, _)| *key);
         }
@@ -138,6 +146,26 @@ impl ForumWindow {
         rows.map(|(_, row)| &row.message).filter(|message| message.active)
     }
 
+    /// Returns the committed active messages whose text, as searches compare it, passes `is_wanted`. The newest comes first.
+    ///
+    /// The window keeps these texts for the next search, so [`Self::bytes`] can grow.
+    pub fn search(&self, is_wanted: impl Fn(&str) -> bool) -> impl Iterator<Item = &v1::MessageStored> {
+        let count = |bytes| _ = self.searched_bytes.fetch_add(bytes, Ordering::Relaxed);
+        let rows = self.messages.values().rev();
+        rows.filter(move |row| row.message.active && is_wanted(row.searched_text(count)))
+            .map(|row| &row.message)
+    }
+
+    /// Returns how many committed messages it has.
+    pub const fn tally(&self) -> Tally {
+        self.tally
+    }
+
+    /// Returns the time of its newest message that everybody can read.
+    pub fn last_public_at_s(&self) -> Option<u64> {
+        self.active_before(None).find(|message| tally::is_public(message)).map(|message| message.shouted_at_s)
+    }
+
     /// Whether the newest `limit` messages are the same for everybody: all of them are here, and no whisper is among them.
     pub fn is_alike_for_all(&self, limit: usize) -> bool {
         let mut seen = 0;
@@ -157,7 +185,8 @@ impl ForumWindow {
         let forum = self.forum.as_ref().map_or(0, texts);
         let names = self.names.get().map_or(0, |_| NAMED_ROW_BYTES * self.messages.len())
             + self.old_names.get().map_or(0, OlderNames::bytes);
-        EMPTY_BYTES + forum + self.bytes + names + SUBSCRIPTION_BYTES * self.subscriptions.len()
+        let messages = self.bytes + self.searched_bytes.load(Ordering::Relaxed);
+        EMPTY_BYTES + forum + messages + names + SUBSCRIPTION_BYTES * self.subscriptions.len()
     }
 
     /// Whether executions are pending; such a forum must stay in memory.
@@ -427,6 +456,8 @@ impl ForumWindow {
             add_name(names, &row);
         }
         self.bytes += row.bytes();
+        *self.searched_bytes.get_mut() += row.searched_bytes();
+        self.tally.add(&row.message);
         self.messages.insert(row.key(), row);
     }
 
@@ -441,9 +472,11 @@ impl ForumWindow {
         true
     }
 
-    /// Takes a message that has left `messages` out of `names` and `bytes`.
+    /// Takes a message that has left `messages` out of `names`, the bytes and the tally.
     fn forget_row(&mut self, row: &Row) {
         self.bytes -= row.bytes();
+        *self.searched_bytes.get_mut() -= row.searched_bytes();
+        self.tally.remove(&row.message);
         let Some(names) = self.names.get_mut() else { return };
         let Some(authors) = names.get_mut(row.name_key()) else { return };
         if let Some(ids) = authors.get_mut(&row.message.author_id) {

@@ -122,6 +122,11 @@ impl Limits {
         self.reads.take(OF_PEERS, asker)
     }
 
+    /// Takes the cost of loading so many forums for one request. Each costs as much as its list would.
+    pub fn load(&self, asker: &Asker, forums: usize) -> Result<(), CallError> {
+        if forums == 0 { Ok(()) } else { self.reads.take(u32::try_from(forums).unwrap_or(u32::MAX), asker) }
+    }
+
     /// Whether somebody from this address may look for others who read a forum: that costs as much as reading it.
     pub fn meet(&self, session_id: &str, from: Option<IpAddr>, forum: ForumKey) -> Result<(), CallError> {
         self.reads.take_of(1, self.reads.payers(session_id, from, Some(forum)))
@@ -343,6 +348,15 @@ mod tests {
         };
         // AtomJump's page asks for 25, and for 500 once somebody wants to see more; ours for what stands before a message.
         assert_eq!(["", "25", "-1", "200", "500", "25&before=7"].map(reads), [400, 400, 400, 400, 40, 40]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn each_forum_that_has_to_be_loaded_costs_a_read() {
+        let requests = |forums| {
+            let limits = Limits::new(LimitsConfig::USUAL);
+            (0..1000).filter(|_| limits.load(&ann(), forums).is_ok()).count()
+        };
+        assert_eq!([0, 1, 100].map(requests), [1000, 400, 4]);
     }
 
     #[tokio::test(start_paused = true)]

@@ -95,6 +95,13 @@ impl Calls {
         })
     }
 
+    /// Returns how many of these forums a count would have to load from their peers.
+    pub fn uncached_among(&self, forums: &[Target]) -> usize {
+        let ids: Vec<_> =
+            self.log.read(|state| forums.iter().filter_map(|forum| state.forum_by_key(forum.key)).collect());
+        ids.into_iter().filter(|forum| !self.windows.is_cached(*forum)).count()
+    }
+
     /// Counts the public messages of each of these forums.
     pub fn count(
         &self,
@@ -130,16 +137,15 @@ impl Calls {
             let Some(window) = viewer(&ip, session, view).and(view.window) else {
                 return Ok::<_, Missing>(v1::ForumCount::default());
             };
-            let public = window
-                .active_before(None)
-                .map(Message::from_row)
-                .filter(|one| one.state == State::Published && !one.is_private());
-            let (count, last_at) =
-                public.fold((0, None), |(count, last_at), one| (count + 1, last_at.or(Some(one.at_s))));
-            let older =
-                window.below().map_or(0, |_| known.saturating_sub(window.active_before(None).count()));
-            let count = u32::try_from(count + older).ok();
-            Ok(v1::ForumCount { forum: String::new(), count, exact: window.below().is_none(), last_at })
+            let (tally, is_whole) = (window.tally(), window.below().is_none());
+            let older = if is_whole { 0 } else { known.saturating_sub(tally.active) };
+            let count = u32::try_from(tally.public + older).ok();
+            Ok(v1::ForumCount {
+                forum: String::new(),
+                count,
+                exact: is_whole,
+                last_at: window.last_public_at_s(),
+            })
         };
         let entered = self
             .enter(&asker.client.session_id, asker.client.address, forum, LOADED_MESSAGES, deadline, count)

@@ -29,7 +29,7 @@ use tokio::time::Instant;
 use super::{descriptions::Origin, parts::Calls, read::Entered};
 use crate::{
     access::Grant,
-    windows::{CheckedRow, HubView, LOADED_MESSAGES, Source, Walk},
+    windows::{CheckedRow, HubView, LOADED_MESSAGES, PAGE_MESSAGES, Source, Walk},
 };
 
 /// Searches that keep replicas busy at once, and those for one address. Others wait for their turn.
@@ -54,11 +54,11 @@ pub fn search_turns() -> Turns {
     Turns::new(SEARCHES_MAX, OF_ONE_ADDRESS_MAX)
 }
 
-/// The trusted peers of a forum that is too long to be looked through, or of which the hubs do not know all messages.
+/// The trusted peers of a forum that has more messages than its window and one page, or of which the hubs do not know all messages.
 pub(crate) fn trusted_for_search(state: &HubState, forum: ForumId) -> Vec<PeerId> {
     let is_short = state
         .known_messages(forum)
-        .is_some_and(|known| known.count() <= LOOKED_THROUGH_MIN && known.is_complete());
+        .is_some_and(|known| known.count() <= LOADED_MESSAGES + PAGE_MESSAGES && known.is_complete());
     let forum = state.forum(forum).filter(|forum| !is_short && forum.gap.is_none());
     forum.into_iter().flat_map(|forum| forum.serving()).filter(|peer| state.is_trusted(*peer)).collect()
 }
@@ -207,10 +207,7 @@ impl Calls {
             if !view.is_verified {
                 search.give_up();
             }
-            view.window
-                .into_iter()
-                .flat_map(|window| window.active_before(None))
-                .for_each(|message| search.take(message));
+            view.search(&wanted.sought, &mut search);
             Ok(search)
         };
         let entered = self

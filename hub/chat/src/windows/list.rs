@@ -84,6 +84,11 @@ impl ListPlace {
         *self.json.lock() = MessageJson::default();
     }
 
+    /// Notes that the window itself has grown while it was read.
+    pub(super) fn note_growth(&self) {
+        self.is_new.store(true, Ordering::Relaxed);
+    }
+
     /// Whether something has come that is not counted yet. It is, after this.
     pub fn has_grown(&self) -> bool {
         self.is_new.load(Ordering::Relaxed) && self.is_new.swap(false, Ordering::Relaxed)

@@ -70,6 +70,7 @@ pub use self::{
 pub(crate) use self::{
     check::DAMAGED,
     need::{LISTED_MESSAGES, Need},
+    older::PAGE_MESSAGES,
     walk::{CheckedRow, Source, Walk},
 };
 use self::{
@@ -372,6 +373,11 @@ impl Windows {
             slot.inspect(|slot| slot.lacks_rows.store(true, Ordering::Relaxed));
         }
         Ok((peer, page.harmless().without(is_deleted)))
+    }
+
+    /// Returns whether a forum has a window, or one is being loaded.
+    pub(crate) fn is_cached(&self, forum: ForumId) -> bool {
+        self.cache.table.lock().get(forum).is_some()
     }
 
     /// Whether messages of a forum were left out since its window was loaded, because no reachable copy has them as they were written.

@@ -3,7 +3,10 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use loop_atomjump::{Changed, ForumWindow, KeptChange, KeptList, ListForm, ReadView, Row, Shown, Viewer};
+use loop_atomjump::{
+    Changed, ForumWindow, KeptChange, KeptList, ListForm, ReadView, Row, Shown, Viewer,
+    find::{Search, Sought},
+};
 use loop_proto::{ids::PeerId, v1};
 
 use super::list::ListPlace;
@@ -83,6 +86,21 @@ pub struct HubView<'a> {
 }
 
 impl HubView<'_> {
+    /// Hands a search the window's messages that have its words, until it has enough.
+    pub(crate) fn search(&self, sought: &Sought, search: &mut Search<'_>) {
+        let Some(window) = self.window else { return };
+        let bytes_before = window.bytes();
+        let mut found = window.search(|text| sought.has_words(text));
+        while !search.is_over()
+            && let Some(message) = found.next()
+        {
+            search.take(message);
+        }
+        if let Some(list) = self.list.filter(|_| window.bytes() > bytes_before) {
+            list.note_growth();
+        }
+    }
+
     /// Where something is kept that was made of the newest `limit` messages; nowhere, unless everybody is shown the same of them.
     fn place_for(&self, limit: usize) -> Option<&ListPlace> {
         self.list.filter(|_| self.window.is_some_and(|window| window.is_alike_for_all(limit)))

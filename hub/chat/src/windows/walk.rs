@@ -66,6 +66,8 @@ pub(crate) struct Walk<'a> {
     forum: ForumId,
     next: Which,
     pub source: Source<'a>,
+    /// The next page from replicas has at most so many messages.
+    page_messages: usize,
     /// In whose turns the pages are read. The hub's own jobs count as one more client.
     client: IpAddr,
     /// `None`: each page has a time of its own.
@@ -84,6 +86,7 @@ impl<'a> Walk<'a> {
             forum: grant.forum(),
             next: Which::Above(after),
             source: Source::Replicas,
+            page_messages: PAGE_MESSAGES,
             client: Ipv4Addr::UNSPECIFIED.into(),
             deadline: None,
             is_exhausted: false,
@@ -100,6 +103,11 @@ impl<'a> Walk<'a> {
     /// The same walk for somebody who waits for it.
     pub fn for_client(self, client: IpAddr, deadline: Instant) -> Self {
         Self { client, deadline: Some(deadline), ..self }
+    }
+
+    /// Returns the same walk for a reader who expects to need so many messages. If they need more, the further pages are full ones.
+    pub fn expecting(self, messages: usize) -> Self {
+        Self { page_messages: messages.clamp(1, PAGE_MESSAGES), ..self }
     }
 
     /// The same walk through the window alone, if the forum's peers are all away.
@@ -167,10 +175,9 @@ impl<'a> Walk<'a> {
         match &self.source {
             Source::Replicas => {
                 let _turn = windows.turn(self.client, deadline).await?;
-                windows
-                    .page(forum, next, PAGE_MESSAGES, deadline)
-                    .await
-                    .map(|(peer, page)| (Some(peer), page))
+                let (peer, page) = windows.page(forum, next, self.page_messages, deadline).await?;
+                self.page_messages = PAGE_MESSAGES;
+                Ok((Some(peer), page))
             }
             Source::Search(sought, only) => {
                 Ok((None, windows.found_by(forum, self.position(), sought, only.as_deref(), deadline).await?))

@@ -119,7 +119,8 @@ impl Sought {
         }
     }
 
-    fn has_words(&self, text: &str) -> bool {
+    /// Whether a text that is normalised for searches has all of its words.
+    pub fn has_words(&self, text: &str) -> bool {
         self.words.iter().all(|word| text.contains(word.as_str()))
     }
 }

@@ -221,3 +221,36 @@ fn names_beyond_the_room_for_them_are_unknown_unless_the_peer_has_listed_as_many
     window.apply(&stored(named(20_003)), 20_003);
     assert!(window.knows_names(), "such a peer would send the same again");
 }
+
+#[test]
+fn counts_and_searches_follow_every_change_as_if_each_row_were_read_again() {
+    let mut window = window(12);
+    for step in 0..400_u32 {
+        let id = 1 + step * 7 % 23;
+        let mut row = v1::MessageStored { text: format!("Grüße {}", step % 3), ..message(id, id.into()) };
+        let fact = match step % 11 % 6 {
+            0 => removed(id),
+            1 => v1::Fact { kind: Some(Kind::MessageHidden(v1::MessageHidden { id, ..Default::default() })) },
+            2 => stored(v1::MessageStored { whisper_to_address: "192.2.2.2".into(), ..row }),
+            3 => {
+                row.set_status(v1::MessageStatus::Typing);
+                stored(row)
+            }
+            _ => stored(row),
+        };
+        window.apply(&fact, step.into());
+
+        let active = Vec::from_iter(window.active_before(None).map(crate::Message::from_row));
+        let public = Vec::from_iter(
+            active.iter().filter(|one| one.state == crate::State::Published && !one.is_private()),
+        );
+        assert_eq!(window.tally(), Tally { active: active.len(), public: public.len() });
+        assert_eq!(window.last_public_at_s(), public.first().map(|one| one.at_s));
+        let found = window.search(|text| text == "grusse 1");
+        assert!(found.eq(window.active_before(None).filter(|row| row.text == "Grüße 1")));
+        let searched: usize = window.messages.values().map(|row| row.searched_bytes()).sum();
+        let names = window.old_names.get().map_or(0, OlderNames::bytes);
+        assert_eq!(window.bytes(), EMPTY_BYTES + window.bytes + searched + names);
+    }
+    assert!(window.tally().public > 0 && window.below().is_some());
+}

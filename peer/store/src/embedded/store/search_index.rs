@@ -34,8 +34,9 @@ INSERT INTO word_index (word_index, rank) VALUES ('hashsize', 2 * 1024 * 1024);
 INSERT INTO word_index (word_index, rank) VALUES ('automerge', 8);
 ";
 
-// Conditions on messages. The parameters are the query, the forum, a time and an id. A plus keeps SQLite from going by that column.
-const BY_ID: &str = "+int_layer_id = ?2 AND int_ssshout_id IN (SELECT id FROM word_queue UNION ALL SELECT rowid FROM word_index(?1))";
+// Conditions on messages. The parameters are the candidates' ids or the query, the forum, a time and an id. A plus keeps SQLite from going
+// by that column.
+const BY_ID: &str = "+int_layer_id = ?2 AND int_ssshout_id IN (SELECT value FROM json_each(?1))";
 const IN_ORDER: &str = "int_layer_id = ?2 AND (+int_ssshout_id IN word_queue OR +int_ssshout_id IN (SELECT rowid FROM word_index(?1)))";
 const BELOW: &str = "enm_active = 'true' AND (date_when_shouted, int_ssshout_id) < (?3, ?4)";
 
@@ -145,21 +146,25 @@ pub fn candidates(
         return rows::older(connection, (forum, before), limit, visit);
     }
     let query = query_of(forum, normalized);
+    let (condition, wanted) = match few_candidates(connection, &query)? {
+        Some(ids) => (BY_ID, ids),
+        None => (IN_ORDER, query),
+    };
     let mut statement = connection.prepare_cached(&format!(
-        "SELECT {MESSAGE_COLUMNS} FROM tbl_ssshout WHERE {} ORDER BY date_when_shouted DESC, int_ssshout_id DESC LIMIT ?5",
-        filter(connection, &query)?
+        "SELECT {MESSAGE_COLUMNS} FROM tbl_ssshout WHERE {condition} AND {BELOW} \
+         ORDER BY date_when_shouted DESC, int_ssshout_id DESC LIMIT ?5"
     ))?;
     let limit = i64::try_from(limit).unwrap_or(i64::MAX);
-    rows::show(statement.query(params![query, forum, rows::signed(before.0), before.1, limit])?, visit)
+    rows::show(statement.query(params![wanted, forum, rows::signed(before.0), before.1, limit])?, visit)
 }
 
-/// The condition that suits the number of candidates.
-fn filter(connection: &Connection, query: &str) -> rusqlite::Result<String> {
-    let nth = format!(
-        "SELECT id FROM word_queue UNION ALL SELECT rowid FROM word_index(?1) LIMIT 1 OFFSET {SORTED_MAX}"
-    );
-    let are_many = connection.prepare_cached(&nth)?.exists([query])?;
-    Ok(format!("{} AND {BELOW}", if are_many { IN_ORDER } else { BY_ID }))
+/// Returns the ids of a query's candidates as a JSON array, unless they are more than [`SORTED_MAX`].
+fn few_candidates(connection: &Connection, query: &str) -> rusqlite::Result<Option<String>> {
+    let sql = "SELECT count(*), json_group_array(id) FROM (SELECT id FROM word_queue UNION ALL SELECT rowid FROM word_index(?1) LIMIT ?2)";
+    let mut statement = connection.prepare_cached(sql)?;
+    let (count, ids): (u32, String) =
+        statement.query_row(params![query, SORTED_MAX + 1], |row| row.try_into())?;
+    Ok((count <= SORTED_MAX).then_some(ids))
 }
 
 /// The characters of a word as the tokenizer keeps them together. Punctuation moves to a private range, where a clash only adds candidates.
