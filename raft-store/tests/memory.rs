@@ -1,9 +1,10 @@
-//! What a hub's memory pays for a forum, a peer and an image. Prints it, and holds it to a bound.
+//! What a hub's memory pays for a forum, a peer, a session and an image. Prints it, and holds it to a bound.
 
 #![cfg(target_os = "linux")]
 
 use bytes::Bytes;
 use loop_proto::{
+    session::key_of,
     uploads::{UploadName, Variant},
     v1::{self, command::Body, outcome::Kind},
 };
@@ -115,4 +116,30 @@ fn first_of_two_hundred_thousand_images_stays() {
     let state = snapshot::decode(&snapshot::encode(&state)).unwrap();
     assert_eq!((state.uploads().len(), state.uploads().unnamed()), (IMAGES as usize, 0));
     assert!(state.uploads().get(UploadName::picture(414, 1), Variant::Large).is_some());
+}
+
+#[test]
+fn a_hundred_thousand_sessions_fit_into_little_memory() {
+    const BATCHES: u32 = 1000;
+    const BATCH: u32 = 100;
+    let mut state = HubState::new(Bounds::STANDARD);
+    apply(&mut state, 1, Body::RaiseLevel(v1::RaiseLevel { level: level::KNOWN }));
+    let start = resident();
+    for batch in 0..BATCHES {
+        let session = |number| v1::SessionRecord {
+            id: key_of(&format!("{:03}-{number}", number % 1000)),
+            user_id: 1 + number % 400,
+            name: format!("Visitor{number}"),
+            ..Default::default()
+        };
+        let sessions = (batch * BATCH..(batch + 1) * BATCH).map(session).collect();
+        let body = Some(Body::StoreSessions(v1::StoreSessions { sessions }));
+        let (request_id, at_ms) =
+            (Bytes::from([batch.to_be_bytes(); 4].concat()), 1_800_000_000_000 + u64::from(batch));
+        apply_command(&mut state, v1::Command { request_id, at_ms, body });
+    }
+    assert_eq!(state.counts().sessions as u32, BATCHES * BATCH);
+    let per_session = resident().saturating_sub(start) / u64::from(BATCHES * BATCH);
+    println!("{per_session} bytes per session");
+    assert!(per_session < 200, "{per_session} bytes per session");
 }

@@ -19,7 +19,6 @@ use loop_peer::message_keys;
 use loop_proto::{ids::ForumKey, sites::Scope, v1};
 use loop_raft_store::machine::{
     HubState,
-    sessions::PORTIONS,
     sites::{Entry, Key, Kind, Sites, Value},
 };
 use parking_lot::Mutex;
@@ -149,10 +148,10 @@ impl SiteNotes {
             _ => None,
         };
         let visitors: BTreeSet<u32> = entries.values().filter_map(visitor).collect();
-        let guests = (0..PORTIONS)
-            .filter(|_| state.sites().has_desks())
-            .flat_map(|portion| state.live_sessions(portion))
-            .filter(|session| session.email.is_empty() && visitors.contains(&session.user_id))
+        let guests = visitors
+            .into_iter()
+            .flat_map(|visitor| state.sessions_of_user(visitor))
+            .filter(|session| session.email.is_empty() && state.session(&session.id).is_some())
             .map(|session| v1::SessionRecord {
                 id: session.id.clone(),
                 user_id: session.user_id,

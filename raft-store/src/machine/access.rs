@@ -2,8 +2,6 @@
 //!
 //! What is missing means closed: a forum that is for members, and whose site cannot be found, is its owner's alone.
 
-use std::sync::Arc;
-
 use loop_atomjump::Role;
 use loop_proto::{
     ids::{ForumId, ForumKey, HubTime},
@@ -180,12 +178,12 @@ impl HubState {
     pub fn visitor(&self, session_id: &str, forum: Option<ForumId>) -> Visitor {
         let known = SessionKey::parse(session_id).and_then(|id| self.logged_in_to(&id));
         let (session, account) = known.unzip();
-        let role = forum.map(|forum| self.role_of(session.map(Arc::as_ref), forum));
+        let role = forum.map(|forum| self.role_of(session.as_deref(), forum));
         let key = forum.and_then(|forum| self.forum(forum)).map(|forum| forum.key);
         Visitor {
-            guests: session.map(|session| self.guests_in(key, session.user_id)).unwrap_or_default(),
+            guests: session.as_ref().map(|session| self.guests_in(key, session.user_id)).unwrap_or_default(),
             reads_notes: key.is_some_and(|key| self.reads_notes(session_id, key)),
-            session: session.cloned(),
+            session,
             role: role.unwrap_or_default(),
             is_confirmed: account.flatten().is_some_and(|account| account.is_confirmed),
         }
@@ -206,7 +204,7 @@ impl HubState {
     pub fn moderates(&self, session_id: &str, forum: ForumId) -> bool {
         match self.forum(forum).and_then(|forum| self.sites.of_forum(forum.key)) {
             Some(site) => self.site_role(site, session_id) > SiteRole::Visitor,
-            None => self.role_of(self.session(session_id).map(Arc::as_ref), forum) == Role::Owner,
+            None => self.role_of(self.session(session_id).as_deref(), forum) == Role::Owner,
         }
     }
 

@@ -47,8 +47,9 @@ impl HubState {
     pub fn first_forum(&self, desk: Scope, session_id: &str) -> Option<String> {
         let (site, session) =
             (self.sites.site(desk).filter(|_| !session_id.is_empty())?, self.session(session_id));
-        let lasting =
-            session.filter(|one| !one.email.is_empty() || self.sites.of_identity(one.user_id).is_some());
+        let lasting = session
+            .as_ref()
+            .filter(|one| !one.email.is_empty() || self.sites.of_identity(one.user_id).is_some());
         let seed = lasting.map_or(session_id.to_owned(), |session| format!("user {}", session.user_id));
         let name = |attempt: u32| {
             let hash =

@@ -53,7 +53,7 @@ impl HubState {
         let next_user = u32::try_from(self.next_user).unwrap_or(u32::MAX);
         let (writer, user) = match task.session.as_ref().map(|id| self.live_session(id)) {
             None => (Writer::Robot, None),
-            Some(Some(session)) => (Writer::Known(Arc::clone(session)), Some(session.user_id)),
+            Some(Some(session)) => (Writer::Known(Arc::clone(&session)), Some(session.user_id)),
             Some(None) => (Writer::New { user_digits: digits(next_user) }, Some(next_user)),
         };
         let (creates, open_message) = self.target_of(task, user);

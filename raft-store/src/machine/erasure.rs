@@ -13,7 +13,6 @@ use super::{
     authors::Authors,
     level,
     record::Record,
-    sessions::SessionKey,
     sites::{Entry, Key, Kind, Value},
     state::HubState,
     tombstones::{Tombstone, Tombstones},
@@ -106,15 +105,9 @@ impl HubState {
         self.sites.get(&file_key(hash)).is_some_and(|entry| entry.expires_at_s == 0)
     }
 
-    /// A user's sessions in one portion, of [`super::sessions::PORTIONS`].
-    pub fn sessions_of(&self, user: u32, portion: usize) -> impl Iterator<Item = SessionKey> {
-        let own = self.sessions.of_portion(portion).filter(move |session| session.user_id == user);
-        own.filter_map(|session| SessionKey::parse(&session.id))
-    }
-
     /// Returns all sessions of a user, also those that have ended with a password.
-    pub fn sessions_of_user(&self, user: u32) -> impl Iterator<Item = &v1::SessionRecord> {
-        self.sessions.of_user(user).filter_map(|key| self.sessions.get(&key)).map(AsRef::as_ref)
+    pub fn sessions_of_user(&self, user: u32) -> impl Iterator<Item = Arc<v1::SessionRecord>> {
+        self.sessions.of_user(user).filter_map(|key| self.sessions.get(&key))
     }
 
     /// The messages that a user has begun and not finished, shown or not.

@@ -243,7 +243,7 @@ impl HubState {
         if self.records_after(0).last().is_some_and(|record| record.at > self.monotonic_time()) {
             return Err("a record lies in the future");
         }
-        let past = |session: &Session| {
+        let past = |session: Session| {
             session.record.version <= self.newest() && session.stored_at <= self.session_time()
         };
         if !self.sessions.iter().all(past) {

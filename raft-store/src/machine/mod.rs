@@ -70,6 +70,7 @@ mod resumption;
 mod roles;
 mod row_forms;
 mod secrets;
+mod session_table;
 pub mod sessions;
 pub mod settable;
 mod shared;

@@ -1,5 +1,7 @@
 //! Who a session is to a site.
 
+use std::sync::Arc;
+
 use loop_proto::{
     bots,
     ids::{ForumKey, HubTime},
@@ -37,13 +39,8 @@ impl HubState {
         key.is_some_and(|key| self.sessions.get(&key).is_some()) && self.session(session_id).is_none()
     }
 
-    /// The sessions of one portion, of [`super::sessions::PORTIONS`], that are logged in.
-    pub fn logged_in(&self, portion: usize) -> impl Iterator<Item = &v1::SessionRecord> {
-        self.sessions.of_portion(portion).filter(|session| !session.email.is_empty())
-    }
-
-    /// The sessions of one portion that have not ended with their account or its password.
-    pub fn live_sessions(&self, portion: usize) -> impl Iterator<Item = &v1::SessionRecord> {
+    /// The sessions of one portion, of [`super::sessions::PORTIONS`], that have not ended with their account or its password.
+    pub fn live_sessions(&self, portion: usize) -> impl Iterator<Item = Arc<v1::SessionRecord>> {
         self.sessions.of_portion(portion).filter(|session| self.session(&session.id).is_some())
     }
 

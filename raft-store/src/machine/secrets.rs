@@ -108,7 +108,7 @@ impl HubState {
         &self,
         is_wanted: impl Fn(&v1::SessionRecord) -> bool,
     ) -> impl Iterator<Item = SessionKey> {
-        self.sessions.with_keys().filter(move |(_, session)| is_wanted(&session.record)).map(|(key, _)| *key)
+        self.sessions.with_keys().filter(move |(_, session)| is_wanted(&session.record)).map(|(key, _)| key)
     }
 
     /// Returns the unused invitations of staff, of forums' owners and of devices. It scans all entries.

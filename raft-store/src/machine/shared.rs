@@ -54,12 +54,12 @@ impl<K: Keyed, V: Clone> SharedMap<K, V> {
     }
 
     pub fn get(&self, key: &K) -> Option<&V> {
-        self.part(part(key))?.get(key)
+        self.part(part_of(key))?.get(key)
     }
 
     /// The value it replaces, if there was one.
     pub fn insert(&mut self, key: K, value: V) -> Option<V> {
-        let before = self.part_mut(part(&key)).insert(key, value);
+        let before = self.part_mut(part_of(&key)).insert(key, value);
         self.len += usize::from(before.is_none());
         before
     }
@@ -68,7 +68,7 @@ impl<K: Keyed, V: Clone> SharedMap<K, V> {
         // On the way to what is not there, nodes would be copied for nothing.
         self.get(key)?;
         self.len -= 1;
-        self.part_mut(part(key)).remove(key)
+        self.part_mut(part_of(key)).remove(key)
     }
 
     /// Some entries, others in each round: those of one part, or of a large one as many as may be. After some rounds each entry
@@ -83,6 +83,12 @@ impl<K: Keyed, V: Clone> SharedMap<K, V> {
     /// The entries of one part, of [`PARTS`].
     pub fn of_part(&self, part: usize) -> impl Iterator<Item = (&K, &V)> {
         self.part(part).into_iter().flat_map(PackedMap::iter).map(|(key, value)| (key, value))
+    }
+
+    /// Returns the entries of one part from this key on, in ascending order.
+    pub fn of_part_from(&self, part: usize, first: K) -> impl Iterator<Item = (&K, &V)> {
+        let entries = self.part(part).into_iter().flat_map(move |part| part.iter_from(first));
+        entries.map(|(key, value)| (key, value))
     }
 
     /// All entries, part by part.
@@ -100,7 +106,8 @@ impl<K: Keyed, V: Clone> SharedMap<K, V> {
     }
 }
 
-fn part(key: &impl Keyed) -> usize {
+/// Returns the number of the part that holds a key.
+pub(super) fn part_of(key: &impl Keyed) -> usize {
     hash(key) as usize % PARTS
 }
 

@@ -39,9 +39,9 @@ impl HubState {
 /// Gives each stored session of single sign-on one more day. The state is about to reach the level from which such sessions end.
 pub(super) fn begin(state: &mut HubState) {
     let ends_at_s = state.now.seconds() + SIGN_ON_LASTS_S;
-    let with_end = |(key, session): (&SessionKey, &Session)| {
+    let with_end = |(key, session): (SessionKey, Session)| {
         let record = Arc::new(v1::SessionRecord { ends_at_s, ..(*session.record).clone() });
-        (*key, Session { record, stored_at: session.stored_at })
+        (key, Session { record, stored_at: session.stored_at })
     };
     let signed_on =
         state.sessions.with_keys().filter(|(_, session)| state.is_begun_by_token(&session.record));
@@ -151,7 +151,7 @@ mod tests {
             [("ann", 7, 7), ("ann", 0, tomorrow), ("ann", u64::MAX, tomorrow), (BOT, 0, 0)]
         {
             let session =
-                v1::SessionRecord { ends_at_s: saved, ..(**hubs.state.session(id).unwrap()).clone() };
+                v1::SessionRecord { ends_at_s: saved, ..(*hubs.state.session(id).unwrap()).clone() };
             assert_eq!(hubs.state.end_of_stored_session(&session), restored, "{id} {saved}");
         }
     }

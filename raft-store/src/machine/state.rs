@@ -33,7 +33,8 @@ use super::{
     record::Record,
     reminders::Reminders,
     replica::Replica,
-    sessions::{self, SessionKey, Sessions},
+    session_table::Sessions,
+    sessions::{self, SessionKey},
     sites::Sites,
     tasks::Tasks,
     tombstones::Tombstones,
@@ -119,6 +120,7 @@ pub struct Counts {
     pub invitations_ended: usize,
     pub sessions: usize,
     pub sessions_bytes: u64,
+    pub sessions_memory_bytes: u64,
     pub accounts: usize,
     pub open_messages: usize,
     pub content_files: usize,
@@ -509,24 +511,21 @@ impl HubState {
 
     /// The newest committed record of a session; `None` also for what cannot be a session id, and for one that was logged in with a
     /// password that its account has no more: nothing of it holds, as if it had logged out.
-    pub fn session(&self, id: &str) -> Option<&Arc<v1::SessionRecord>> {
+    pub fn session(&self, id: &str) -> Option<Arc<v1::SessionRecord>> {
         self.live_session(&SessionKey::parse(id)?)
     }
 
     /// The same.
-    pub(super) fn live_session(&self, id: &SessionKey) -> Option<&Arc<v1::SessionRecord>> {
+    pub(super) fn live_session(&self, id: &SessionKey) -> Option<Arc<v1::SessionRecord>> {
         self.logged_in_to(id).map(|(session, _)| session)
     }
 
     /// The same with the account that it is logged in to, if it is to any. It is over once that has another password than then, or was
     /// deleted, also if there is a new one of its address.
-    pub(super) fn logged_in_to(
-        &self,
-        id: &SessionKey,
-    ) -> Option<(&Arc<v1::SessionRecord>, Option<&Account>)> {
+    pub(super) fn logged_in_to(&self, id: &SessionKey) -> Option<(Arc<v1::SessionRecord>, Option<&Account>)> {
         let session = self.sessions.get(id)?;
         if session.email.is_empty() {
-            return (!sessions::has_ended(session, self.now)).then_some((session, None));
+            return (!sessions::has_ended(&session, self.now)).then_some((session, None));
         }
         let account = self.accounts.get(&session.email)?;
         let holds = account.user == session.user_id && account.passwords == session.password_round;
@@ -596,6 +595,7 @@ impl HubState {
             invitations_ended: self.invitations.ended_len(),
             sessions: self.sessions.len(),
             sessions_bytes: self.sessions.bytes(),
+            sessions_memory_bytes: self.sessions.memory_bytes(),
             accounts: self.accounts.len(),
             open_messages: self.open_messages.len(),
             content_files: self.manifest.len(),

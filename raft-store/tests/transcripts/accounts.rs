@@ -149,8 +149,8 @@ impl Hubs {
     }
 
     fn is_shut_out(&self, session: &str, forum: u32) -> bool {
-        let session = self.state.session(session).map(|session| session.as_ref());
-        self.state.is_shut_out(session, ForumId::new(forum).unwrap())
+        let session = self.state.session(session);
+        self.state.is_shut_out(session.as_deref(), ForumId::new(forum).unwrap())
     }
 }
 
@@ -568,7 +568,10 @@ fn all_of_it_outlives_a_snapshot_and_nothing_of_it_is_there_before_its_level() {
     let known = |state: &HubState| state.accounts().get(ANN).unwrap().opened_at;
     assert!(known(&read) > HubTime(0));
     let found = [0, ann].map(|user| read.accounts().after(user).count());
-    let logged_in = (0..PORTIONS).flat_map(|portion| read.logged_in(portion)).count();
+    let logged_in = (0..PORTIONS)
+        .flat_map(|portion| read.live_sessions(portion))
+        .filter(|session| !session.email.is_empty())
+        .count();
     assert_eq!((found, logged_in), ([1, 0], 1), "each is found once");
 
     let mut old = Hubs { state: HubState::new(Bounds::STANDARD), commands: 0, rows: Vec::new() };

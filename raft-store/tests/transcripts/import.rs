@@ -99,7 +99,7 @@ fn a_restored_session_is_logged_in_only_to_its_users_account_with_its_first_pass
     hubs.run(step(Step::Sessions(v1::StoreSessions { sessions: sessions.to_vec() }))).unwrap();
     for (id, _, email, is_restored) in cases {
         assert_eq!(
-            hubs.state.session(id).map(|session| session.email.as_str()),
+            hubs.state.session(id).as_deref().map(|session| session.email.as_str()),
             is_restored.then_some(email),
             "{id}"
         );

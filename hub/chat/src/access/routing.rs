@@ -1,7 +1,5 @@
 //! Which forum stands in for the one that a call names, and which calls lead nowhere.
 
-use std::sync::Arc;
-
 use loop_atomjump::post::{Post, Recipient};
 use loop_hub_gateway::{AccessRefusal, write::Write};
 use loop_proto::{
@@ -43,7 +41,7 @@ pub(crate) fn check_route(state: &HubState, route: &Route<'_>, now: HubTime) -> 
     if joined.is_some() {
         return Ok(());
     }
-    match state.access(Principal::Session(state.session(session_id).map(Arc::as_ref)), key, named, now) {
+    match state.access(Principal::Session(state.session(session_id).as_deref()), key, named, now) {
         Ok(_) | Err(Exclusion::Password) => Ok(()),
         // Nobody has opened it, so it has nothing to hide, and a write asks again.
         Err(_) if site.is_some() && state.forum_by_key(key).is_none() => Ok(()),

@@ -118,7 +118,7 @@ impl Accounts {
         }
         let swept = async {
             sweep::mail(&self.log, &account.email).await?;
-            sweep::log_out(&self.log, sweep::logged_in_as(&self.log, &account.email).await).await?;
+            sweep::log_out(&self.log, sweep::logged_in_as(&self.log, account.user, &account.email)).await?;
             sweep::entries(&self.log, Removal::Address { user: account.user, old: &account.email }).await
         };
         if let Err(error) = swept.await {

@@ -212,7 +212,7 @@ impl Accounts {
     async fn forum_to_change(&self, visit: &Visit, options: &Options) -> Result<Option<ForumId>, CallError> {
         let Some(forum) = visit.forum else { return Ok(None) };
         self.log.fresh(visit.deadline).await?;
-        let role = |state: &HubState| state.role_of(state.session(&visit.session_id).map(Arc::as_ref), forum);
+        let role = |state: &HubState| state.role_of(state.session(&visit.session_id).as_deref(), forum);
         if self.log.read(role) == Role::Owner {
             return Ok(Some(forum));
         }
@@ -224,7 +224,7 @@ impl Accounts {
     }
 
     async fn log_in(&self, visit: &mut Visit, options: &Options) -> Result<Outcome, CallError> {
-        let session = self.log.read(|state| state.session(&visit.session_id).cloned());
+        let session = self.log.read(|state| state.session(&visit.session_id));
         if options.email.trim().is_empty() {
             return Ok(Outcome::NewUser(session.map(|session| session.user_id)));
         }

@@ -135,6 +135,6 @@ impl Calls {
 pub(crate) fn actor(state: &HubState, site: Scope, session_id: &str) -> String {
     match state.bot(site, session_id) {
         Some(bot) => format!("{} (bot)", bot.name),
-        None => state.session(session_id).map_or("operator", |session| &session.email).to_owned(),
+        None => state.session(session_id).as_deref().map_or("operator", |session| &session.email).to_owned(),
     }
 }

@@ -140,7 +140,7 @@ impl Calls {
         if !write.is_post {
             return Need::of(LOADED_MESSAGES);
         }
-        let session = self.log.read(|state| state.session(&write.task.session_id).cloned());
+        let session = self.log.read(|state| state.session(&write.task.session_id));
         Need {
             messages: messages_shown(&write.call),
             name: name_of_draft(&write.call, Session::of(session.as_deref())),

@@ -1,6 +1,6 @@
 //! Commits a write: screens it, encodes it, appends it to the log, and waits for its receipt.
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, time::Duration};
 
 use futures::join;
 use loop_atomjump::{Call, Given, TextRules, names_recipient, post::Recipient};
@@ -256,7 +256,7 @@ impl Calls {
         let now = self.log.now();
         let name = write.opens().unwrap_or_default();
         let is_so = |state: &HubState| match state.access(
-            Principal::Session(state.session(session_id).map(Arc::as_ref)),
+            Principal::Session(state.session(session_id).as_deref()),
             key,
             named_site(state, name),
             now,

@@ -12,7 +12,6 @@ use loop_proto::{
 use loop_raft_store::machine::{
     HubState,
     command::SITE_BATCH_MAX,
-    sessions::PORTIONS,
     sites::{Entry, Key, Value},
 };
 use tokio::task::coop::consume_budget;
@@ -73,31 +72,17 @@ fn plan(
     (changes, end)
 }
 
-/// What `list` finds in each portion of the sessions. Applying the log goes on between these.
-pub(crate) async fn sessions<T>(log: &AgreedLog, list: impl Fn(&HubState, usize) -> Vec<T>) -> Vec<T> {
-    let mut sessions = Vec::new();
-    for portion in 0..PORTIONS {
-        sessions.extend(log.read(|state| list(state, portion)));
-        consume_budget().await;
-    }
-    sessions
-}
-
 /// A user's sessions, also those that have ended with a password, and still have the account's address.
 pub(crate) fn sessions_of(log: &AgreedLog, user: u32) -> Vec<String> {
     log.read(|state| state.sessions_of_user(user).map(|session| session.id.clone()).collect())
 }
 
-/// The sessions that have an account's address, ended ones too.
-pub(crate) async fn logged_in_as(log: &AgreedLog, email: &str) -> Vec<String> {
-    sessions(log, |state, portion| {
-        state
-            .logged_in(portion)
-            .filter(|session| session.email == email)
-            .map(|session| session.id.clone())
-            .collect()
+/// Returns a user's sessions that have this address of their account, also those that have ended.
+pub(crate) fn logged_in_as(log: &AgreedLog, user: u32, email: &str) -> Vec<String> {
+    log.read(|state| {
+        let logged_in = state.sessions_of_user(user).filter(|session| session.email == email);
+        logged_in.map(|session| session.id.clone()).collect()
     })
-    .await
 }
 
 pub(crate) async fn log_out(log: &AgreedLog, sessions: Vec<String>) -> Result<(), ProposeError> {

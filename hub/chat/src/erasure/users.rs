@@ -323,7 +323,7 @@ async fn erase(
             sweep::log_out(log, sweep::sessions_of(log, user)).await?
         }
         (PersonalData::Sessions, _, Some(email)) => {
-            sweep::log_out(log, sweep::logged_in_as(log, &email).await).await?
+            sweep::log_out(log, sweep::logged_in_as(log, user, &email)).await?
         }
         (PersonalData::Account, _, Some(email)) => {
             let account = EmailKey::of(&email).0.to_vec().into();

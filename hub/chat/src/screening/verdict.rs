@@ -214,7 +214,8 @@ impl<'a> Screening<'a> {
 
     fn sender(&self, write: &Write, post: &Post) -> v1::Sender {
         let session_id = &write.client.session_id;
-        let kept = self.state.session(session_id).map_or("", |session| &session.name);
+        let session = self.state.session(session_id);
+        let kept = session.as_deref().map_or("", |session| &session.name);
         let name = if self.is_signed_in(session_id) { kept.to_owned() } else { post.cleaned_name(kept) };
         let desk = self.site.filter(|site| site.desk).map(|_| write.forum.key);
         let asks_desk = desk.is_some() && !self.state.is_of_team(self.scope, session_id);

@@ -8,6 +8,7 @@ use loop_raft_store::machine::{
     HubState, level,
     sites::{Entry, Kind, SiteRole, Value},
 };
+use tokio::task::consume_budget;
 
 use super::{
     confinement,
@@ -114,14 +115,15 @@ async fn remove(cx: &Context<'_>) -> Result<Vec<ForumKey>, SiteError> {
         |value: &Value| if let Value::Identity(identity) = value { Some(identity.user_id) } else { None };
     let users: BTreeSet<u32> =
         sites.of_kind(scope, Kind::Identity).filter_map(|entry| user_of(&entry.value)).collect();
-    let signed_on = |state: &HubState, portion| {
-        state
-            .live_sessions(portion)
-            .filter(|session| users.contains(&session.user_id))
-            .map(|session| session.id.clone())
-            .collect()
+    let log_out_all = async || {
+        let mut sessions = Vec::new();
+        for user in &users {
+            sessions.extend(sweep::sessions_of(log, *user));
+            consume_budget().await;
+        }
+        sweep::log_out(log, sessions).await.map_err(|error| not_changed(&error))
     };
-    sweep::log_out(log, sweep::sessions(log, signed_on).await).await.map_err(|error| not_changed(&error))?;
+    log_out_all().await?;
     sweep::entries(log, Removal::Site(scope)).await.map_err(|error| not_changed(&error))?;
     // Its widget may stay on a page. With this in place of the site, no forum is opened under its id.
     let mut closed = sites.confinement(scope).unwrap_or_default();
@@ -129,7 +131,7 @@ async fn remove(cx: &Context<'_>) -> Result<Vec<ForumKey>, SiteError> {
     let closed = closed.members_only.then(|| Entry::of(scope, Value::Confinement(closed)));
     cx.change(scope, 0, closed, vec![Entry::of(scope, Value::Site(Box::new(site))).to_wire()]).await?;
     // Somebody may have signed on in between.
-    sweep::log_out(log, sweep::sessions(log, signed_on).await).await.map_err(|error| not_changed(&error))?;
+    log_out_all().await?;
     cx.catch_up().await?;
     Ok(forums)
 }

@@ -39,7 +39,7 @@ pub(super) async fn sign_in(cx: &Context<'_>, asked: &v1::SignIn) -> Reply {
             let known = state.sites().get(&key).map(|entry| &entry.value);
             matches!(known, Some(Value::Identity(known)) if known.user_id == session.user_id)
                 && session.name == identity.name
-                && (state.level() < level::RELEASE_2_0 || !is_renewal_due(session, cx.now))
+                && (state.level() < level::RELEASE_2_0 || !is_renewal_due(&session, cx.now))
         })
     };
     // Each load of a page signs in, and most change nothing.

@@ -90,7 +90,7 @@ pub(super) fn status(cx: &Context<'_>) -> Reply {
         status.volunteers_can_read = confinement::is_readable_by_volunteers(state, key, cx.scope);
         status.members_only = state.confinement_of(key, cx.scope).members_only;
         let named = named_site(state, cx.call.request.forum.as_bytes());
-        let access = state.access(Principal::Session(session.map(AsRef::as_ref)), key, named, cx.now);
+        let access = state.access(Principal::Session(session.as_deref()), key, named, cx.now);
         match access {
             Err(Exclusion::Closed) => return "CLOSED".clone_into(&mut status.refusal),
             Err(Exclusion::MembersOnly) => return "MEMBERS_ONLY".clone_into(&mut status.refusal),

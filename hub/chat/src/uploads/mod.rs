@@ -200,7 +200,7 @@ impl Uploads {
             let is_stored = |user| state.uploads().upload(UploadName { user, ..name }).is_some();
             match state.user_of(session).is_some_and(is_stored) {
                 true => Ok(()),
-                false => state.check_upload(state.session(session).map(Arc::as_ref), bytes),
+                false => state.check_upload(state.session(session).as_deref(), bytes),
             }
         });
         checked.map_err(|(limit, most)| limit_reached(limit, most))

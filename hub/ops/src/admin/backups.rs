@@ -37,7 +37,9 @@ pub(super) async fn sessions(cx: &AdminContext, first: u32) -> v1::ListSessionsR
         if sessions.len() >= PAGE_SESSIONS {
             return v1::ListSessionsReply { sessions, next_portion: portion };
         }
-        cx.log.read(|state| sessions.extend(state.live_sessions(portion as usize).map(listed)));
+        cx.log.read(|state| {
+            sessions.extend(state.live_sessions(portion as usize).map(|session| listed(&session)))
+        });
         yield_now().await;
     }
     v1::ListSessionsReply { sessions, next_portion: 0 }

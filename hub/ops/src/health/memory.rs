@@ -25,7 +25,7 @@ fn tables(state: &HubState) -> [(&'static str, u64); 14] {
         ("open tasks", counts.open_tasks_bytes),
         ("records aside", counts.aside_bytes),
         ("receipts", each(counts.receipts, 85) + each(counts.proposals, 50)),
-        ("sessions", counts.sessions_bytes + each(counts.sessions, 100)),
+        ("sessions", counts.sessions_memory_bytes),
         ("fingerprints", each(counts.known_messages, 12)),
         ("tombstones", each(state.tombstones().len(), 13)),
         ("authors", each(state.authors().len(), 22)),

@@ -52,7 +52,7 @@ pub(super) fn log_in(state: &HubState, command: LogIn) -> Decided {
     let (mut begun, mut account) = match known {
         Some(account) if account.password == password => {
             let record = match state.sessions.get(&session) {
-                Some(record) => Arc::clone(record),
+                Some(record) => record,
                 None => sessions::new(&session, account.user, state.newest(), state.now),
             };
             (BegunSession::known(session, record), account.clone())

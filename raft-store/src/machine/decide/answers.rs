@@ -171,7 +171,7 @@ fn changed_session(
     let (change, shown) = (change?, task.session.as_ref()?);
     let id = SessionKey::parse(&shown.id)?;
     let kept = state.live_session(&id).filter(|kept| kept.user_id == shown.user_id)?;
-    let record = sessions::changed(kept, change, version, state.now);
+    let record = sessions::changed(&kept, change, version, state.now);
     Some(Change::SessionStored(id, Session { record, stored_at: state.session_time() }))
 }
 

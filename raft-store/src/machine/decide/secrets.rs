@@ -177,7 +177,7 @@ fn revoke_sign_ons(state: &HubState, site: Option<Scope>) -> Vec<Change> {
 
     let revoke = |key: SessionKey| match state.sessions.get(&key) {
         Some(record) if state.level >= level::RELEASE_2_0 => {
-            let record = Arc::new(v1::SessionRecord { ends_at_s: REVOKED_S, ..(**record).clone() });
+            let record = Arc::new(v1::SessionRecord { ends_at_s: REVOKED_S, ..Arc::unwrap_or_clone(record) });
             Change::SessionStored(key, Session { record, stored_at: state.session_time() })
         }
         _ => Change::SessionEnded(key),

@@ -33,7 +33,7 @@ impl BegunSession {
     /// The session as it is kept, else a new one with a new user.
     pub fn find(state: &HubState, id: SessionKey) -> Result<Self, v1::Rejection> {
         match state.live_session(&id) {
-            Some(record) => Ok(Self::known(id, Arc::clone(record))),
+            Some(record) => Ok(Self::known(id, record)),
             None => Self::with_new_user(state, id),
         }
     }

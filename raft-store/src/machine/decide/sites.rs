@@ -247,7 +247,7 @@ fn screen(state: &HubState, sender: &v1::Sender, task: &AppendTask, mut decision
     let applicant = admission::Applicant::new(state, scope, session_id, now);
     if state.scope_of(key) != Some(scope)
         || applicant.site_version != sender.site_version
-        || state.is_kept_from(state.session(session_id).map(Arc::as_ref), key)
+        || state.is_kept_from(state.session(session_id).as_deref(), key)
     {
         return Err(outdated());
     }
@@ -354,7 +354,7 @@ fn sign_in(state: &HubState, key: Key, name: String, session: SessionKey, next: 
     let mut begun = match state.sites.get(&key).map(|entry| &entry.value) {
         Some(Value::Identity(v1::SiteIdentity { user_id, .. })) => {
             match state.live_session(&session).filter(|record| record.user_id == *user_id) {
-                Some(record) => BegunSession::known(session, Arc::clone(record)),
+                Some(record) => BegunSession::known(session, record),
                 None => BegunSession::known(next, sessions::new(&next, *user_id, state.newest(), state.now)),
             }
         }
@@ -385,7 +385,7 @@ fn resume(state: &HubState, user: u32, name: String, session: SessionKey) -> Dec
     // A session that the user has already only gets the name.
     let live =
         state.live_session(&session).filter(|live| live.user_id == user && state.level >= level::RELEASE_2_0);
-    let record = live.cloned().unwrap_or_else(|| sessions::new(&session, user, state.newest(), state.now));
+    let record = live.unwrap_or_else(|| sessions::new(&session, user, state.newest(), state.now));
     let mut begun = BegunSession::known(session, record);
     if state.level >= level::RELEASE_0_2 {
         Arc::make_mut(&mut begun.record).name = name;

@@ -54,7 +54,7 @@ pub(super) enum Frame<'a> {
     Open(OpenFrame),
     Answered(RequestId, SeenRequest, SeenAnswer),
     Proposal(HubTime, RequestId, ProposalOutcome),
-    Session(&'a Session),
+    Session(Session),
     OpenMessage(MessageId, &'a OpenMessage, bool),
     Content(&'a str, &'a ContentFile),
     Upload(UploadName, &'a Upload),

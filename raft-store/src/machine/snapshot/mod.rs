@@ -22,7 +22,7 @@ pub use self::{
 };
 
 use self::framing::{Reader, Writer};
-use super::{level, sessions::Sessions, state::HubState};
+use super::{level, session_table::Sessions, state::HubState};
 
 /// First bytes of every snapshot.
 const MAGIC: [u8; 8] = *b"LOOPHUB\0";
