@@ -17,7 +17,7 @@ import { grpcClient, http, socketIoClient } from './protocols.mjs';
 export const BASELINE = 'a cached list';
 /** These forums have the same messages on each server. */
 export const SHORT_FORUM = { name: 'short', messages: 2900 };
-export const PAGES = { names: Array.from({ length: 100 }, (_, number) => `page${number}`), messagesEach: 20 };
+export const PAGES = { names: Array.from({ length: 100 }, (_, number) => `page${number}`), messagesEach: 200 };
 
 const PDF = Buffer.from(`%PDF-1.7\n${'%'.repeat(1 << 20)}\n%%EOF\n`);
 let numbered = 2e9;
@@ -69,9 +69,9 @@ async function chatFeatures(hub) {
     'a page of old messages': { prepare: oldId, ask: (id) => expect(`/api/v1/messages?forum=big&before=${id}`, 'words') },
     'counts of 100 forums': { ask: () => expect(`/api/v1/counts?${counts}`, `"count":${PAGES.messagesEach},`) },
     'counts of two long forums': { ask: () => expect(`/api/v1/counts?forum=big&forum=${SHORT_FORUM.name}`, `"count":${SHORT_FORUM.messages},`) },
-    'a search for a rare word': { ask: () => expect('/api/v1/search?forum=big&q=item1000+', '"unsearched":false') },
+    'a search for a rare word': { ask: () => expect('/api/v1/search?forum=big&q=item1000', '"unsearched":false') },
     'a search for common words': { ask: () => expect('/api/v1/search?forum=big&q=few+words', '"more":true') },
-    'a search in a short forum': { ask: () => expect(`/api/v1/search?forum=${SHORT_FORUM.name}&q=muller7+`, 'Müller7') },
+    'a search in a short forum': { ask: () => expect(`/api/v1/search?forum=${SHORT_FORUM.name}&q=muller777`, 'Müller777') },
     'a search for two letters': { ask: () => expect('/api/v1/search?forum=big&q=zq', '"messages":[]') },
     'a post': { ask: ownMessage },
     "a visitor's first post": { prepare: newSession, ask: (visitor) => post('big', visitor) },
@@ -136,7 +136,7 @@ export async function featuresOf(hub) {
     ...await deskFeatures(hub),
     'gRPC: a list': { ask: async () => assertHas(await grpc.call('ListMessages', session, [1, 'big']), 'words') },
     'gRPC: counts of 100 forums': { ask: async () => assertHas(await grpc.call('CountMessages', session, ...pages), 'page99') },
-    'gRPC: a search': { ask: async () => assertHas(await grpc.call('SearchMessages', session, [1, SHORT_FORUM.name], [2, 'muller7']), 'Müller7') },
+    'gRPC: a search': { ask: async () => assertHas(await grpc.call('SearchMessages', session, [1, SHORT_FORUM.name], [2, 'muller777']), 'Müller777') },
     'gRPC: a post': { ask: () => grpc.call('SendMessage', session, [1, 'big'], [2, `other words ${numbered++}`]) },
     'AtomJump: a poll': { ask: () => expect('/search-chat.php?passcode=big&records=25', 'words') },
     'AtomJump: a post': { ask: () => expect(`${shout}${numbered}&msg_id=${numbered++}`, 'hello'), timesMax: 10 },
