@@ -17,6 +17,11 @@ const declarationOf = (names) => ({
   message: 'A global has this name.',
 });
 const COMPOUND_DECLARATION = declarationOf(RESERVED.filter((name) => /^.+[A-Z]/.test(name)));
+/** The linker cannot tell these from objects and variables, and would rename a word in only some of its places. */
+const AMBIGUOUS_FORM = {
+  selector: ':matches(SwitchCase, LabeledStatement, BlockStatement, Program) > BlockStatement, :matches(MethodDefinition, Property)[value.generator=true]',
+  message: 'The linker cannot shorten names beside such a block or generator method. Use a function.',
+};
 
 export default [
   js.configs.recommended,
@@ -34,17 +39,17 @@ export default [
     files: ['hub/web/widget/**'],
     rules: {
       'no-restricted-globals': ['error', ...SHADOWED, ...DECLARED],
-      'no-restricted-syntax': ['error', declarationOf(RESERVED.filter((name) => !DECLARED.includes(name)))],
+      'no-restricted-syntax': ['error', AMBIGUOUS_FORM, declarationOf(RESERVED.filter((name) => !DECLARED.includes(name)))],
     },
   },
   // In pages, it does so only for names of several words.
-  { files: ['hub/web/{assist,chat,sites}/**'], rules: { 'no-restricted-syntax': ['error', COMPOUND_DECLARATION] } },
+  { files: ['hub/web/{assist,chat,sites}/**'], rules: { 'no-restricted-syntax': ['error', AMBIGUOUS_FORM, COMPOUND_DECLARATION] } },
   // What a run of a page starts must end with it.
   {
     files: ['hub/web/{chat,sites}/**'],
     ignores: ['hub/web/chat/state/lifetime.js', 'hub/web/chat/view/dom.js', 'hub/web/sites/app/**'],
     rules: {
-      'no-restricted-syntax': ['error', COMPOUND_DECLARATION, {
+      'no-restricted-syntax': ['error', AMBIGUOUS_FORM, COMPOUND_DECLARATION, {
         selector: 'Identifier[name=/^set(Timeout|Interval)$/], MemberExpression[object.name=/^(window|document)$/][property.name=addEventListener]',
         message: 'Use later, every, sleep or listen of chat/state/lifetime.js.',
       }],

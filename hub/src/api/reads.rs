@@ -46,7 +46,7 @@ impl HubGateway {
             Query::Message(id) => Reply::Message(Box::new(calls.get(asker, id, deadline).await?)),
             Query::Search(wanted) => Reply::Search(calls.search_pages(asker, wanted, deadline).await?),
             Query::Counts(forums) => {
-                self.limits.load(&asker, calls.uncached_among(&forums))?;
+                self.limits.charge_counts(&asker, calls.uncached_among(&forums))?;
                 Reply::Counts(calls.count(asker.client, forums, deadline).await?)
             }
             Query::Unread { marker, .. } => {

@@ -90,6 +90,8 @@ impl Limits {
         let asks_peers = match query {
             // The first is part of a post, and the second is charged only if it needs more than a look at the state.
             Query::HasSession | Query::IsUser { .. } => return Ok(()),
+            // Its cost depends on the cache, and `charge_counts` takes it.
+            Query::Counts(_) => return Ok(()),
             Query::Identity | Query::Unread { .. } => false,
             Query::Page(span, limit) | Query::PageAsJson(span, limit) => {
                 *span != Span::Newest || *limit > CHEAP_PAGE_MAX
@@ -99,7 +101,7 @@ impl Limits {
             Query::Script(script, ScriptOutput::Rendered | ScriptOutput::Changes(_)) => {
                 is_long(&script.params)
             }
-            Query::Message(_) | Query::Search(_) | Query::Counts(_) | Query::Script(..) => true,
+            Query::Message(_) | Query::Search(_) | Query::Script(..) => true,
         };
         if asks_peers { self.read_of_peers(asker) } else { self.read(asker) }
     }
@@ -122,9 +124,9 @@ impl Limits {
         self.reads.take(OF_PEERS, asker)
     }
 
-    /// Takes the cost of loading so many forums for one request. Each costs as much as its list would.
-    pub fn load(&self, asker: &Asker, forums: usize) -> Result<(), CallError> {
-        if forums == 0 { Ok(()) } else { self.reads.take(u32::try_from(forums).unwrap_or(u32::MAX), asker) }
+    /// Takes the cost of a request for counts. Each `uncached` forum has to be loaded, which costs as much as its list would.
+    pub fn charge_counts(&self, asker: &Asker, uncached: usize) -> Result<(), CallError> {
+        self.reads.take(OF_PEERS.saturating_add(u32::try_from(uncached).unwrap_or(u32::MAX)), asker)
     }
 
     /// Whether somebody from this address may look for others who read a forum: that costs as much as reading it.
@@ -354,9 +356,9 @@ mod tests {
     async fn each_forum_that_has_to_be_loaded_costs_a_read() {
         let requests = |forums| {
             let limits = Limits::new(LimitsConfig::USUAL);
-            (0..1000).filter(|_| limits.load(&ann(), forums).is_ok()).count()
+            (0..1000).filter(|_| limits.charge_counts(&ann(), forums).is_ok()).count()
         };
-        assert_eq!([0, 1, 100].map(requests), [1000, 400, 4]);
+        assert_eq!([0, 10, 100].map(requests), [40, 20, 3]);
     }
 
     #[tokio::test(start_paused = true)]

@@ -106,7 +106,8 @@ impl Calls {
         }
         let Some(Entered { found: mut page, grant, floor }) = entered else { return Ok(None) };
         let Some((grant, floor)) = grant.zip(floor) else { return Ok(Some(page)) };
-        // A page behind a place begins twice its length above that. A few more rows stand in for those that the reader may not see.
+        // With `after`, the caller puts `before` two pages above it, and all rows between the two are read.
+        // A quarter more stands in for the rows that the reader may not see.
         let lacking = if after.is_some() { 2 * limit } else { limit.saturating_sub(page.rows().len()) };
         let mut older = Walk::down(&self.windows, grant, before.map_or(floor, |before| before.min(floor)))
             .expecting(lacking + lacking / 4 + 1)

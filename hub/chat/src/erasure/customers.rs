@@ -1,5 +1,7 @@
 //! What a site's erasure of a customer removes beside their messages.
 
+use std::sync::Arc;
+
 use loop_atomjump::{Audience, Message, post::is_to_team};
 use loop_hub_consensus::log::{PROPOSE_WITHIN, ProposeError};
 use loop_proto::{
@@ -13,14 +15,22 @@ use loop_raft_store::machine::{
     sites::{Entry, Key, SiteRole, Value},
 };
 
-use super::{inventory::Removal, rows::DeletionError, sweep, users};
+use super::{
+    inventory::Removal,
+    rows::{DeletionError, catch_up},
+    sweep, users,
+};
 use crate::calls::Calls;
 
 /// Removes what the hubs themselves store of a job's customers, and notes that in the job.
 ///
 /// The job may then wait a long time for a peer. What a customer who comes back leaves meanwhile must stay.
 pub(super) async fn remove_records(calls: &Calls, job: Key, purge: &v1::Purge) -> Result<(), DeletionError> {
-    if purge.has_only_rows_left {
+    // Another hub may have done this since the caller has read the job.
+    catch_up(calls).await?;
+    let is_due =
+        |entry: &Arc<Entry>| matches!(&entry.value, Value::Purge(stored) if !stored.has_only_rows_left);
+    if !calls.log.read(|state| state.sites().get(&job).is_some_and(is_due)) {
         return Ok(());
     }
     let site = job.scope;
@@ -64,13 +74,17 @@ fn uploads_in_site(state: &HubState, group: u64, site: Scope, user: u32) -> Vec<
     names
 }
 
-/// Removes the name from a guest's sessions, which have the one that they typed last. Only the site's entry says whether that was here.
+/// Removes the name that a guest has used in a site from their sessions. A session that has another name got it in another site, and keeps it.
 pub(crate) async fn forget_typed_name(calls: &Calls, site: Scope, user: u32) -> Result<(), ProposeError> {
     let named_here: Vec<String> = calls.log.read(|state| {
         let name =
             state.sites().member(site, user).map(|member| &member.name).filter(|name| !name.is_empty());
-        let is_guest = state.accounts().of_user(user).is_none() && state.tombstones().of_user(user).is_none();
-        let sessions = state.sessions_of_user(user).filter(|session| is_guest && Some(&session.name) == name);
+        let is_guest = state.accounts().of_user(user).is_none()
+            && state.sites().of_identity(user).is_none()
+            && state.tombstones().of_user(user).is_none();
+        // The command below would begin a session anew that has ended.
+        let live = state.sessions_of_user(user).filter(|session| state.session(&session.id).is_some());
+        let sessions = live.filter(|session| is_guest && Some(&session.name) == name);
         sessions.map(|session| session.id.clone()).collect()
     });
     for next_session_id in named_here {
@@ -81,27 +95,22 @@ pub(crate) async fn forget_typed_name(calls: &Calls, site: Scope, user: u32) -> 
 }
 
 /// Returns whether a public chat's team has written a row privately to a user whom `is_meant` picks.
-pub(crate) fn is_answer_to(
+pub(super) fn is_answer_to(
     state: &HubState,
     key: ForumKey,
     row: &v1::MessageStored,
     is_meant: impl Fn(u32) -> bool,
 ) -> bool {
     let Audience::User(recipient) = Message::from_row(row).audience else { return false };
-    let (is_by_team, is_question) = match state.sites().of_forum(key).zip(row.author_id) {
-        Some((site, author)) => {
-            let is_visitor = state.user_role(site, author) == SiteRole::Visitor;
-            let has_left = |record: &v1::SiteRecord| {
-                record
-                    .former_staff
-                    .iter()
-                    .any(|one| one.user_id == author && row.shouted_at_s <= one.left_at_s)
-            };
-            let is_by_team = !is_visitor || state.sites().site(site).is_some_and(has_left);
-            (is_by_team, is_visitor && state.sites().conversation(site, author, key).is_some())
-        }
-        None => (false, false),
-    };
-    // A question has the team's mark too, and names whoever owned the site then. The team's first word to somebody has no mark.
-    (is_by_team || is_to_team(row) && !is_question) && state.is_purged_in(key, recipient, is_meant)
+    if !state.is_purged_in(key, recipient, is_meant) {
+        return false;
+    }
+    let Some((site, author)) = state.sites().of_forum(key).zip(row.author_id) else { return is_to_team(row) };
+    let has_left_since = |one: &v1::FormerStaff| one.user_id == author && row.shouted_at_s <= one.left_at_s;
+    let is_by_team = state.user_role(site, author) > SiteRole::Visitor
+        || state.sites().site(site).is_some_and(|record| record.former_staff.iter().any(has_left_since));
+
+    // `is_to_team` holds for each row of a conversation. A visitor's question is one too, and names whoever owned the site then.
+    let is_question = state.sites().conversation(site, author, key).is_some();
+    is_by_team || (is_to_team(row) && !is_question)
 }

@@ -116,7 +116,7 @@ pub(crate) fn fate(state: &HubState, entry: &Entry, removal: Removal<'_>) -> Fat
     let removal = match removal {
         // Their sessions would be valid outside the site without it. The erasure of their user ends these first.
         Removal::Customer { .. } if entry.key.kind == Kind::Identity => return Fate::Keep,
-        // They keep their user, so an erasure must not lift the blocks that others have put on them.
+        // A customer may keep their user, so this erasure must not lift the blocks that others have put on them.
         Removal::Customer { user, .. } if matches!(&entry.value, Value::Block(block) if state.sites().person(block.blocker) != user) =>
         {
             return Fate::Keep;

@@ -20,10 +20,7 @@ use super::{
 };
 use crate::{
     describe::{Known, masked},
-    erasure::{
-        customers::{erasure_of, is_answer_to},
-        purge, rows, users,
-    },
+    erasure::{customers::erasure_of, purge, rows, users},
 };
 
 #[derive(Clone, Copy)]
@@ -38,15 +35,23 @@ impl Customer {
         Ok(Self { site: key.scope, user: cx.read(|state| state.sites().holder(key.scope, &conversation)) })
     }
 
-    /// Returns whether the team may pass a row on to them: they have written it in public, it is in a conversation of theirs,
-    /// or the team has written it to them.
-    fn is_concerned_by(self, state: &HubState, forum: ForumKey, row: &v1::MessageStored) -> bool {
-        let is_author = row.author_id.is_some_and(|author| state.person_in(forum, author) == self.user);
+    /// Returns whether the `caller` may pass a row on to them: they have written it in public, it is in a conversation of theirs, or the
+    /// caller has written it to them.
+    fn is_concerned_by(
+        self,
+        state: &HubState,
+        caller: Option<u32>,
+        forum: ForumKey,
+        row: &v1::MessageStored,
+    ) -> bool {
+        let message = Message::from_row(row);
+        let is_customer = |user| state.person_in(forum, user) == self.user;
+        let is_own_public = row.author_id.is_some_and(is_customer) && !message.is_private();
+        let is_from_caller =
+            caller.is_some() && message.author.id == caller && message.recipient().is_some_and(is_customer);
         let is_in_conversation =
             || home_of(state.sites(), forum, row).is_some_and(|home| home.holder == self.user);
-        let is_own_public = is_author && !Message::from_row(row).is_private();
-        let is_answer = || is_answer_to(state, forum, row, |user| user == self.user);
-        !is_note(row) && (is_own_public || is_in_conversation() || is_answer())
+        !is_note(row) && (is_own_public || is_from_caller || is_in_conversation())
     }
 
     /// Returns what the hubs themselves store of them in the site.
@@ -102,8 +107,10 @@ pub(super) async fn export(cx: &Context<'_>, asked: v1::ExportCustomer) -> Reply
     // The part leaves out the forums of other sites.
     let forums =
         users::written_in(cx.calls, customer.user).await.into_iter().map(|written| written.key).collect();
-    let is_wanted =
-        |state: &HubState, forum, row: &v1::MessageStored| customer.is_concerned_by(state, forum, row);
+    let caller = cx.user();
+    let is_wanted = |state: &HubState, forum, row: &v1::MessageStored| {
+        customer.is_concerned_by(state, caller, forum, row)
+    };
     let part = export::part(cx, customer.site, forums, from, is_wanted).await?;
     Ok(v1::SiteReply { data, ..part })
 }

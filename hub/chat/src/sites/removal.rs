@@ -61,7 +61,7 @@ async fn begin_purges(cx: &Context<'_>, desk: Scope, forums: Vec<ForumKey>) -> R
     for key in forums {
         let found = cx.read(|state| {
             let visitor = state.desk_conversation(key)?.holder();
-            needs_purge(state, key).then(|| (visitor, purge::of_users(state, vec![visitor], cx.now)))
+            needs_purge(state, key, visitor).then(|| (visitor, purge::of_users(state, vec![visitor], cx.now)))
         });
         let Some((visitor, job)) = found else { continue };
         forget_typed_name(cx.calls, desk, visitor).await.map_err(|error| not_changed(&error))?;
@@ -72,7 +72,7 @@ async fn begin_purges(cx: &Context<'_>, desk: Scope, forums: Vec<ForumKey>) -> R
 }
 
 /// Returns whether a forum may have a message that none of its jobs deletes. So a large desk's next request goes on where the last has stopped.
-fn needs_purge(state: &HubState, key: ForumKey) -> bool {
+fn needs_purge(state: &HubState, key: ForumKey, visitor: u32) -> bool {
     let Some(forum) = state.forum_by_key(key) else { return false };
     let known = state.known_messages(forum);
     if known.as_ref().is_some_and(|known| known.is_complete() && known.count() == 0) {
@@ -80,7 +80,8 @@ fn needs_purge(state: &HubState, key: ForumKey) -> bool {
     }
     let newest = known.and_then(|known| known.messages().map(|message| message.place().1).max()).unwrap_or(0);
     let mut jobs = state.sites().of_kind(Scope::of_forum(key), Kind::Purge);
-    !jobs.any(|job| matches!(&job.value, Value::Purge(purge) if purge.before_message_id > newest))
+    let covers = |purge: &v1::Purge| purge.users.contains(&visitor) && purge.before_message_id > newest;
+    !jobs.any(|job| matches!(&job.value, Value::Purge(purge) if covers(purge)))
 }
 
 /// Prepares forums for leaving their site. Outside sites, subscribers read what is written to the owners.
@@ -109,7 +110,7 @@ async fn remove(cx: &Context<'_>) -> Result<Vec<ForumKey>, SiteError> {
             purges.iter().map(|purge| Entry::new(own, purge.key.id, purge.value.clone())).collect();
         cx.change(own, 0, moved, Vec::new()).await?;
     }
-    release(cx, (scope, &site), forums.clone()).await?;
+    release(cx, (scope, &site), forums).await?;
     // Without their identities, the sessions of its single sign-on would be valid everywhere.
     let user_of =
         |value: &Value| if let Value::Identity(identity) = value { Some(identity.user_id) } else { None };
@@ -124,6 +125,8 @@ async fn remove(cx: &Context<'_>) -> Result<Vec<ForumKey>, SiteError> {
         sweep::log_out(log, sessions).await.map_err(|error| not_changed(&error))
     };
     log_out_all().await?;
+    // A new visitor may have come meanwhile.
+    let forums = forums_of(&cx.read(|state| state.sites().clone()), scope);
     sweep::entries(log, Removal::Site(scope)).await.map_err(|error| not_changed(&error))?;
     // Its widget may stay on a page. With this in place of the site, no forum is opened under its id.
     let mut closed = sites.confinement(scope).unwrap_or_default();
