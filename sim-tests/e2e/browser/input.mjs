@@ -58,7 +58,7 @@ async function files(ann, ben) {
   }, { name, mimeType, data: buffer.toString('base64') });
   const isTold = (words) => ann.place.locator('#composer-said').filter({ hasText: words }).waitFor();
   await choose('offer.pdf', 'application/pdf', Buffer.from('%PDF-1.7'));
-  await isTold('offer.pdf cannot be read');
+  await isTold('\u2068offer.pdf\u2069 cannot be read');
   await choose('dance.gif', 'image/gif', ANIMATED_GIF);
   await isTold('still picture');
   await ann.place.locator('#pictures .remove').click();
