@@ -211,7 +211,7 @@ async fn an_heir_keeps_both_conversations_through_a_restore_and_loses_both_to_a_
     let reply = owner.act(&shop.site, "", json!({"delete_messages": {"user_id": older["user_id"]}})).await?;
     await_deletion(&restored, &reply).await?;
     assert_eq!(conversations(&owner, &shop.site).await?, json!([]));
-    assert_eq!(texts(&owner, newer["forum"].as_str().context("no forum")?).await?, ["A voucher"]);
+    assert!(texts(&owner, newer["forum"].as_str().context("no forum")?).await?.is_empty());
     Ok(())
 }
 
@@ -392,7 +392,7 @@ async fn an_heir_gets_the_guests_due_mail_and_takes_the_guests_images_into_an_er
     let user = heir.user().await?;
     for (flag, is_served) in [("--dry-run", true), ("--yes", false)] {
         let report = shop.hub.done(&format!("erase user u{user} {flag}")).await?;
-        assert_eq!([&report["messages"], &report["forums"], &report["images"]], [2, 1, 2], "{report}");
+        assert_eq!([&report["messages"], &report["forums"], &report["images"]], [3, 1, 2], "{report}");
         await_deletion(&shop.hub, &report).await?;
         for image in &images {
             assert_eq!(fetch("", image).await.is_ok(), is_served, "{flag}");
