@@ -20,10 +20,10 @@ const TIMES_MAX = 50;
  */
 function fillFixedForums(port) {
   const pages = PAGES.names.flatMap((name) => new Array(PAGES.messagesEach).fill(name));
-  const posts = [...new Array(SHORT_FORUM.messages).fill(SHORT_FORUM.name), ...pages].entries().map(([number, forum]) => (
+  const posts = [...new Array(SHORT_FORUM.messages).fill(SHORT_FORUM.name), ...pages].map((forum, number) => (
     request(sessionOf(1e9 + (number % 100)), 'messages', { forum, text: `Schöne Grüße an Familie Müller${number % 1000} und bis übermorgen` })
   ));
-  return sendAll([port], () => posts.next().value);
+  return sendAll([port], () => posts.shift());
 }
 
 /**
