@@ -104,7 +104,8 @@ async function deskFeatures(hub) {
     await writerIn(forum);
     return (await act({ list_conversations: {} })).conversations[0];
   };
-  const [answered, downloaded] = [await newConversation(), await newConversation()];
+  const answered = await newConversation();
+  const downloaded = await newConversation();
   const document = { session: owner, body: PDF, headers: { 'content-type': 'application/pdf' } };
   return {
     'desk: a new conversation': { ask: () => writerIn(forum), timesMax: 5 },
@@ -125,7 +126,8 @@ export async function featuresOf(hub) {
   const { writerIn, expect } = jsonApi(hub);
   const session = await writerIn('big');
   const grpc = grpcClient(hub.port);
-  const [anna, billy] = [await socketIoClient(hub.port, 'Anna'), await socketIoClient(hub.port, 'Billy')];
+  const anna = await socketIoClient(hub.port, 'Anna');
+  const billy = await socketIoClient(hub.port, 'Billy');
   const shout = `/index.php?action=ssshout&typing=off&cs=21633478&remoteapp=true&passcode=big&ses=${session}&message=hello`;
   /** @type {[number, string][]} */
   const pages = PAGES.names.map((name) => [1, name]);

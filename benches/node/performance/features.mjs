@@ -63,7 +63,8 @@ async function medianMs({ ask, prepare, timesMax = TIMES_MAX }, withinMs) {
 export async function measureFeatures(setup) {
   const { rounds, roundMs, youngMessages, oldMessages } = setup.size;
   const hubs = [await startServer(setup, youngMessages), await startServer(setup, oldMessages)];
-  const [young, old] = [await featuresOf(hubs[0]), await featuresOf(hubs[1])];
+  const young = await featuresOf(hubs[0]);
+  const old = await featuresOf(hubs[1]);
 
   /** @param {typeof young} server */
   const measureRound = async ({ features }) => {

@@ -1,6 +1,7 @@
 // Makes a JPEG as large as a phone's photo, so that the benchmarks need no image library and no stored file.
 
-const [WIDTH, HEIGHT] = [4000, 3000];
+const WIDTH = 4000;
+const HEIGHT = 3000;
 /** A square of 16 by 16 pixels has four blocks of brightness and two of colour. */
 const BLOCKS = 6 * Math.ceil(WIDTH / 16) * Math.ceil(HEIGHT / 16);
 /** So many frequencies of each block are not zero. That gives a file of about 3 MB. */
@@ -29,7 +30,8 @@ export function makePhoto() {
     ...segment(0xda, 3, 1, 0, 2, 0, 3, 0, 0, 63, 0),
   ];
 
-  let [pending, pendingBits] = [0, 0];
+  let pending = 0;
+  let pendingBits = 0;
   /** @type {(value: number, bits: number) => void} */
   const write = (value, bits) => {
     pending = (pending << bits) | value;

@@ -18,9 +18,9 @@ use super::{
     shared::{SharedMap, part_of},
 };
 
-/// What a session counts for besides its data. It decides evictions, so it must not change.
+/// The bounds count so many bytes for a session besides its data. That decides evictions, so it must not change.
 const COUNTED_OVERHEAD_BYTES: u64 = 320;
-/// What a session takes in memory besides its data, with its entries in the indexes.
+/// A session takes about so many bytes of memory besides its data, with its entries in the indexes.
 const MEMORY_OVERHEAD_BYTES: u64 = 150;
 const PREFIX_BYTES: usize = 6;
 
@@ -149,7 +149,9 @@ impl Sessions {
 
     pub(super) fn store(&mut self, id: SessionKey, session: Session) {
         debug_assert!(session.record.id == id.as_str(), "a session is stored under its own id");
-        let (hint, user, stored_at) = (Hint::of(&id), session.record.user_id, session.stored_at);
+        let hint = Hint::of(&id);
+        let user = session.record.user_id;
+        let stored_at = session.stored_at;
         self.bytes += counted_bytes(&session.record);
         let earlier = self.by_id.insert(id, Packed::new(session));
         self.by_age.insert((stored_at, hint), ());
@@ -158,7 +160,9 @@ impl Sessions {
         let earlier_user = earlier.map(|earlier| self.release(hint, &earlier));
         if earlier_user != Some(user) {
             self.by_user.insert((user, hint), ());
-            earlier_user.into_iter().for_each(|earlier_user| self.release_user(hint, earlier_user));
+            if let Some(earlier_user) = earlier_user {
+                self.release_user(hint, earlier_user);
+            }
         }
     }
 
@@ -215,7 +219,8 @@ impl Sessions {
 
     /// Returns how many sessions must go: all that is above the bounds, and of those that have lapsed at most `lapsed_max`.
     pub(super) fn due(&self, now: HubTime, bounds: &Bounds, lapsed_max: usize) -> usize {
-        let (mut kept, mut bytes_kept) = (self.len() as u64, self.bytes);
+        let mut kept = self.len() as u64;
+        let mut bytes_kept = self.bytes;
         let has_lapsed = |stored_at: HubTime| stored_at.0.saturating_add(bounds.session_age_ms) <= now.0;
         let is_over = |kept, bytes_kept| kept > bounds.sessions_max || bytes_kept > bounds.sessions_bytes_max;
         // Each command asks, and nearly always the index alone can answer.
@@ -240,7 +245,8 @@ impl Sessions {
     pub(super) fn check(&self) -> Result<(), &'static str> {
         let mut rebuilt = Self::default();
         for (key, packed) in self.by_id.iter() {
-            let (hint, record) = (Hint::of(key), packed.without_id());
+            let hint = Hint::of(key);
+            let record = packed.without_id();
             rebuilt.by_age.insert((packed.stored_at, hint), ());
             rebuilt.by_user.insert((record.user_id, hint), ());
             rebuilt.bytes += counted_bytes(&record);
@@ -279,7 +285,8 @@ mod tests {
     #[test]
     fn a_stored_session_replaces_the_one_before_in_count_bytes_and_expiry() {
         let bounds = Bounds { session_age_ms: 100, ..Bounds::STANDARD };
-        let (id, at) = (SessionKey::parse("abc").unwrap(), HubTime);
+        let id = SessionKey::parse("abc").unwrap();
+        let at = HubTime;
         let mut sessions = Sessions::default();
         sessions.store(id, session(&id, 414, "Ann", 0));
         assert_eq!((sessions.bytes(), sessions.due(at(99), &bounds, 8)), (COUNTED_OVERHEAD_BYTES + 3, 0));

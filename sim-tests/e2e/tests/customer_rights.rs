@@ -230,13 +230,15 @@ async fn an_erasure_that_waits_spares_what_its_customer_writes_meanwhile_and_the
     let meg = Person::with_account(&hub.url, "Meg", 2).await?;
     let bob = Person::new(&hub.url, "Bob", 3)?;
     let site = owner.create_site(json!({})).await?;
-    let (chat, other) = (format!("{site}/chat"), format!("{site}/other"));
+    let chat = format!("{site}/chat");
+    let other = format!("{site}/other");
     let ask =
         async |text| meg.call("POST messages", json!({"forum": chat, "text": text, "to_staff": true})).await;
 
     let damaged = bob.write(&other, "Elsewhere").await?;
     meg.write(&chat, "In public").await?;
-    let (bobs, megs) = (bob.user().await?, meg.user().await?);
+    let bobs = bob.user().await?;
+    let megs = meg.user().await?;
     bob.act("", &chat, json!({"block": {"user_id": megs}})).await?;
     owner.call("POST messages", json!({"forum": chat, "text": "A first word", "to": megs})).await?;
     ask("Old question").await?;

@@ -137,7 +137,8 @@ impl Calls {
             let Some(window) = viewer(&ip, session, view).and(view.window) else {
                 return Ok::<_, Missing>(v1::ForumCount::default());
             };
-            let (tally, is_whole) = (window.tally(), window.below().is_none());
+            let tally = window.tally();
+            let is_whole = window.below().is_none();
             let older = if is_whole { 0 } else { known.saturating_sub(tally.active) };
             let count = u32::try_from(tally.public + older).ok();
             Ok(v1::ForumCount {

@@ -20,8 +20,7 @@ use tokio::{task::yield_now, time::Instant};
 use super::{
     inventory::Removal,
     rows::{self, DeletionError},
-    sweep,
-    sweep::PORTION,
+    sweep::{self, PORTION},
 };
 use crate::{access::Grant, calls::Calls, windows::Walk};
 

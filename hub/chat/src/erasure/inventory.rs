@@ -113,14 +113,13 @@ impl Fate {
 
 /// What a removal leaves of an entry among its [keys](Removal::keys). An erasure also covers the guests that its user was in that site.
 pub(crate) fn fate(state: &HubState, entry: &Entry, removal: Removal<'_>) -> Fate {
+    let is_block_by_another =
+        |user| matches!(&entry.value, Value::Block(block) if state.sites().person(block.blocker) != user);
     let removal = match removal {
-        // Their sessions would be valid outside the site without it. The erasure of their user ends these first.
+        // Without its identity, a session of single sign-on would be valid outside the site. The erasure of its user ends it first.
         Removal::Customer { .. } if entry.key.kind == Kind::Identity => return Fate::Keep,
         // A customer may keep their user, so this erasure must not lift the blocks that others have put on them.
-        Removal::Customer { user, .. } if matches!(&entry.value, Value::Block(block) if state.sites().person(block.blocker) != user) =>
-        {
-            return Fate::Keep;
-        }
+        Removal::Customer { user, .. } if is_block_by_another(user) => return Fate::Keep,
         Removal::Customer { user, .. } => Removal::User { user, keeps_messages: false },
         other => other,
     };

@@ -16,8 +16,8 @@ use crate::{
     access::Grant,
     calls::Origin,
     erasure::{
-        inventory, sweep,
-        sweep::PORTION,
+        inventory,
+        sweep::{self, PORTION},
         users::{self, Written},
     },
 };
