@@ -8,7 +8,7 @@ use loop_proto::{
     ids::{ForumId, ForumKey},
     sites::Scope,
     uploads::UploadName,
-    v1::{self, command::Body},
+    v1,
 };
 use loop_raft_store::machine::{
     HubState,
@@ -17,7 +17,7 @@ use loop_raft_store::machine::{
 
 use super::{
     inventory::Removal,
-    rows::{DeletionError, catch_up},
+    rows::{DeletionError, catch_up, store_job},
     sweep, users,
 };
 use crate::calls::Calls;
@@ -37,7 +37,7 @@ pub(super) async fn remove_records(calls: &Calls, job: Key, purge: &v1::Purge) -
     let group = calls.log.group_id();
     for &user in &purge.users {
         if purge.erases_users {
-            store(calls, Entry::of(Scope::GROUP, Value::Erasure(erasure_of(purge, user)))).await?;
+            store_job(calls, &Entry::of(Scope::GROUP, Value::Erasure(erasure_of(purge, user)))).await?;
         }
         let uploads = calls.log.read(|state| uploads_in_site(state, group, site, user));
         users::erase_images(calls, &uploads, false).await?;
@@ -45,18 +45,12 @@ pub(super) async fn remove_records(calls: &Calls, job: Key, purge: &v1::Purge) -
         sweep::entries(&calls.log, Removal::Customer { user, site }).await?;
     }
     let advanced = v1::Purge { has_only_rows_left: true, ..purge.clone() };
-    Ok(store(calls, Entry::new(site, job.id, Value::Purge(advanced))).await?)
+    Ok(store_job(calls, &Entry::new(site, job.id, Value::Purge(advanced))).await?)
 }
 
 /// Returns the erasure that a job with `erases_users` begins for one of its users.
 pub(crate) fn erasure_of(purge: &v1::Purge, user_id: u32) -> v1::UserErasure {
     v1::UserErasure { user_id, keep_messages: false, through_record: purge.through_record, at_s: purge.at_s }
-}
-
-async fn store(calls: &Calls, entry: Entry) -> Result<(), ProposeError> {
-    let scope = entry.key.scope.to_bytes();
-    let change = v1::ChangeSites { scope, store: vec![entry.to_wire()], ..Default::default() };
-    calls.log.propose(Body::ChangeSites(change), PROPOSE_WITHIN).await
 }
 
 /// Returns a user's uploads that only messages of this site name. One that the team has linked to would outlast the user's messages.

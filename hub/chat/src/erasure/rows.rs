@@ -68,6 +68,13 @@ pub(crate) async fn attempt(
     v1::SiteReply { pending: true, pending_reason, ..Default::default() }
 }
 
+/// Stores a job in the replicated state, or replaces the one with its key.
+pub(super) async fn store_job(calls: &Calls, job: &Entry) -> Result<(), ProposeError> {
+    let scope = job.key.scope.to_bytes();
+    let change = v1::ChangeSites { scope, store: vec![job.to_wire()], ..Default::default() };
+    calls.log.propose(Body::ChangeSites(change), PROPOSE_WITHIN).await
+}
+
 /// Withdraws the waiting posts that did not fit into the command which stored a job. Storing the job again withdraws the next ones.
 pub(crate) async fn withdraw_posts(calls: &Calls, job: &Entry) -> Result<(), DeletionError> {
     let count = |state: &HubState| {
@@ -83,12 +90,7 @@ pub(crate) async fn withdraw_posts(calls: &Calls, job: &Entry) -> Result<(), Del
         }
         before = left;
 
-        let again = v1::ChangeSites {
-            scope: job.key.scope.to_bytes(),
-            store: vec![job.to_wire()],
-            ..Default::default()
-        };
-        calls.log.propose(Body::ChangeSites(again), PROPOSE_WITHIN).await?;
+        store_job(calls, job).await?;
         catch_up(calls).await?;
     }
 }

@@ -147,9 +147,7 @@ async fn erase_guests(calls: &Calls, job: v1::UserErasure) -> Result<(), Propose
     for &user_id in calls.log.read(|state| state.sites().guests_of(heir)).ids() {
         if calls.log.read(|state| is_absorbed(state, user_id, heir)) {
             let erasure = Entry::of(Scope::GROUP, Value::Erasure(v1::UserErasure { user_id, ..job }));
-            let store = vec![erasure.to_wire()];
-            let begin = v1::ChangeSites { scope: Scope::GROUP.to_bytes(), store, ..Default::default() };
-            propose(calls, Body::ChangeSites(begin)).await?;
+            rows::store_job(calls, &erasure).await?;
         }
     }
     Ok(())

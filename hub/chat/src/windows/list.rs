@@ -29,7 +29,7 @@ impl ListPlace {
         let list = list.as_mut()?;
         let (before, json) = (list.bytes(), list.at(form, now_s));
         if list.bytes() > before {
-            self.is_new.store(true, Ordering::Relaxed);
+            self.note_growth();
         }
         json
     }
@@ -37,7 +37,7 @@ impl ListPlace {
     /// Keeps a list, in the place of any other.
     pub fn put(&self, list: KeptList) {
         *self.list.lock() = Some(list);
-        self.is_new.store(true, Ordering::Relaxed);
+        self.note_growth();
     }
 
     /// What would be sent now, in this form, to who watches and has been sent `before`, if that is the last change.
@@ -48,7 +48,7 @@ impl ListPlace {
     /// Keeps a change, in the place of any other.
     pub fn put_change(&self, change: KeptChange) {
         *self.change.lock() = Some(change);
-        self.is_new.store(true, Ordering::Relaxed);
+        self.note_growth();
     }
 
     /// Appends the API's JSON of these messages of the window. Returns `false` if one of them may mention somebody.
@@ -62,7 +62,7 @@ impl ListPlace {
         let bytes_before = json.bytes();
         let is_written = json.write(rows, describer, out);
         if json.bytes() > bytes_before {
-            self.is_new.store(true, Ordering::Relaxed);
+            self.note_growth();
         }
         is_written
     }
@@ -84,7 +84,7 @@ impl ListPlace {
         *self.json.lock() = MessageJson::default();
     }
 
-    /// Notes that the window itself has grown while it was read.
+    /// Notes that the window, or what is kept of it here, has grown while it was read.
     pub(super) fn note_growth(&self) {
         self.is_new.store(true, Ordering::Relaxed);
     }
