@@ -151,7 +151,7 @@ impl SiteNotes {
         let guests = visitors
             .into_iter()
             .flat_map(|visitor| state.sessions_of_user(visitor))
-            .filter(|session| session.email.is_empty() && state.session(&session.id).is_some())
+            .filter(|session| session.email.is_empty() && state.is_live(session))
             .map(|session| v1::SessionRecord {
                 id: session.id.clone(),
                 user_id: session.user_id,

@@ -45,7 +45,7 @@ pub fn plan(state: &HubState, through: u64) -> Vec<v1::Redaction> {
 
 /// The sessions that are over, and still have their account's address.
 pub fn ended_sessions(state: &HubState) -> Vec<String> {
-    let ended = state.sessions.iter().filter(|session| state.session(&session.record.id).is_none());
+    let ended = state.sessions.iter().filter(|session| !state.is_live(&session.record));
     ended.map(|session| session.record.id.clone()).collect()
 }
 

@@ -41,7 +41,7 @@ impl HubState {
 
     /// The sessions of one portion, of [`super::sessions::PORTIONS`], that have not ended with their account or its password.
     pub fn live_sessions(&self, portion: usize) -> impl Iterator<Item = Arc<v1::SessionRecord>> {
-        self.sessions.of_portion(portion).filter(|session| self.session(&session.id).is_some())
+        self.sessions.of_portion(portion).filter(|session| self.is_live(session))
     }
 
     /// The accounts.

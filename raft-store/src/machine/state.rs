@@ -525,11 +525,25 @@ impl HubState {
     pub(super) fn logged_in_to(&self, id: &SessionKey) -> Option<(Arc<v1::SessionRecord>, Option<&Account>)> {
         let session = self.sessions.get(id)?;
         if session.email.is_empty() {
-            return (!sessions::has_ended(&session, self.now)).then_some((session, None));
+            return self.is_live(&session).then_some((session, None));
         }
+        let account = self.account_behind(&session)?;
+        Some((session, Some(account)))
+    }
+
+    /// Returns whether a stored session still holds. It ends with its sign-on, its account, or that account's password.
+    pub fn is_live(&self, session: &v1::SessionRecord) -> bool {
+        if session.email.is_empty() {
+            return !sessions::has_ended(session, self.now);
+        }
+        self.account_behind(session).is_some()
+    }
+
+    /// Returns the account to which a session has logged in, if that still has the password that the session gave.
+    fn account_behind(&self, session: &v1::SessionRecord) -> Option<&Account> {
         let account = self.accounts.get(&session.email)?;
         let holds = account.user == session.user_id && account.passwords == session.password_round;
-        holds.then_some((session, Some(account)))
+        holds.then_some(account)
     }
 
     /// Retained records above `after`, in order. Those at or below [`Self::trimmed_through`] are gone.

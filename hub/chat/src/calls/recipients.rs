@@ -147,7 +147,7 @@ fn can_read(state: &HubState, scope: Option<Scope>, user: u32) -> bool {
             || sites.conversations_of(site, sites.successor(site, user)).next().is_some()
     };
     state.accounts().of_user(sites.person(user)).is_some()
-        || state.sessions_of_user(user).any(|session| state.session(&session.id).is_some())
+        || state.sessions_of_user(user).any(|session| state.is_live(&session))
         || scope.is_some_and(is_known_to)
 }
 

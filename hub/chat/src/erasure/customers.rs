@@ -77,7 +77,7 @@ pub(crate) async fn forget_typed_name(calls: &Calls, site: Scope, user: u32) -> 
             && state.sites().of_identity(user).is_none()
             && state.tombstones().of_user(user).is_none();
         // The command below would begin a session anew that has ended.
-        let live = state.sessions_of_user(user).filter(|session| state.session(&session.id).is_some());
+        let live = state.sessions_of_user(user).filter(|session| state.is_live(session));
         let sessions = live.filter(|session| is_guest && Some(&session.name) == name);
         sessions.map(|session| session.id.clone()).collect()
     });

@@ -146,8 +146,7 @@ pub(super) fn names_in_sessions(cx: &Context<'_>, users: &[u32]) -> BTreeMap<u32
     cx.read(|state| {
         let sessions = users.iter().flat_map(|user| state.sessions_of_user(*user));
         // A member keeps their name when their sign-on has ended.
-        let live =
-            sessions.filter(|session| session.email.is_empty() || state.session(&session.id).is_some());
+        let live = sessions.filter(|session| session.email.is_empty() || state.is_live(session));
         live.map(|session| (session.user_id, session.name.clone())).collect()
     })
 }
