@@ -119,6 +119,9 @@ pub trait Setup: Send + Sync {
     /// Returns the status, the overview and the problems of one moment.
     fn diagnose(&self) -> BoxFuture<'_, v1::DiagnoseReply>;
 
+    /// Returns when this hub has caught up with the cluster's log.
+    fn wait_until_current(&self) -> BoxFuture<'_, ()>;
+
     /// Returns when a stall that has just begun is over, or has lasted long enough for visitors to notice it.
     fn wait_out_stall(&self) -> BoxFuture<'_, ()>;
 

@@ -39,7 +39,6 @@ enum ArchiveState {
 #[derive(Default)]
 pub struct EventLog {
     previous: Option<(Snapshot, ArchiveState)>,
-    previous_uses: Option<SecretUses>,
     events: VecDeque<Event>,
 }
 
@@ -77,13 +76,8 @@ impl EventLog {
         self.previous = Some((cluster, archive));
     }
 
-    /// Adds what operators have done with secrets since the last call, through whichever hub.
-    pub fn observe_secrets(&mut self, uses: SecretUses, at_ms: u64) {
-        // A starting hub replays its log, and would report all that it finds there as new.
-        if self.previous.is_none() {
-            return;
-        }
-        let Some(before) = self.previous_uses.replace(uses) else { return };
+    /// Adds what operators have done with secrets between two looks, through whichever hub.
+    pub fn observe_secrets(&mut self, before: SecretUses, uses: SecretUses, at_ms: u64) {
         for (has_happened, text) in [
             (uses.backups != before.backups, "An operator, or a hub's daily duty, has made a backup."),
             (uses.recovery_keys != before.recovery_keys, "An operator was shown the recovery key."),

@@ -36,6 +36,24 @@ impl Recorder {
         env: Arc<dyn Environment>,
         metrics: PrometheusHandle,
     ) {
+        tokio::join!(self.record_cluster(&*desk, &*env, &metrics), self.record_secrets(&*desk, &*env));
+    }
+
+    /// Lists each use of the secrets. Unlike a snapshot it is never put off, or a use just after the hub's start would count as an old one.
+    async fn record_secrets(&self, desk: &dyn Desk, env: &dyn Environment) {
+        let setup = desk.setup();
+        // A starting hub replays its log, and would report all that it finds there as new.
+        setup.wait_until_current().await;
+        let mut before = setup.uses_of_secrets();
+        loop {
+            sleep(SNAPSHOT_INTERVAL).await;
+            let uses = setup.uses_of_secrets();
+            self.events.lock().observe_secrets(before, uses, now_ms(env));
+            before = uses;
+        }
+    }
+
+    async fn record_cluster(&self, desk: &dyn Desk, env: &dyn Environment, metrics: &PrometheusHandle) {
         let setup = desk.setup();
         let mut reading = Reading::parse(&metrics.render());
         let mut read_at = Instant::now();
@@ -45,18 +63,12 @@ impl Recorder {
             let snapshot = setup.snapshot();
             let connected_peers = snapshot.status.connected_peers;
             let archive = setup.archive_copies();
-            self.events.lock().observe(snapshot, archive.as_deref(), now_ms(&*env));
-            self.events.lock().observe_secrets(setup.uses_of_secrets(), now_ms(&*env));
+            self.events.lock().observe(snapshot, archive.as_deref(), now_ms(env));
             let pause = began.elapsed() * PAUSE_FACTOR;
 
             if read_at.elapsed() >= SAMPLE_INTERVAL {
                 let next = Reading::parse(&metrics.render());
-                self.add_sample(next.sample_since(
-                    &reading,
-                    read_at.elapsed(),
-                    now_ms(&*env),
-                    connected_peers,
-                ));
+                self.add_sample(next.sample_since(&reading, read_at.elapsed(), now_ms(env), connected_peers));
                 reading = next;
                 read_at = Instant::now();
             }

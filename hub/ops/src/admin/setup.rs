@@ -53,6 +53,10 @@ impl Setup for AdminContext {
         Box::pin(diagnosis::diagnose(self))
     }
 
+    fn wait_until_current(&self) -> BoxFuture<'_, ()> {
+        Box::pin(self.health.wait_until_current())
+    }
+
     fn wait_out_stall(&self) -> BoxFuture<'_, ()> {
         Box::pin(self.health.wait_out_stall())
     }

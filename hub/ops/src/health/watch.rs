@@ -101,6 +101,13 @@ impl Health {
         }
     }
 
+    /// Returns when this hub has caught up with the cluster's log.
+    pub(crate) async fn wait_until_current(&self) {
+        while !self.log.freshness().is_current() {
+            sleep(STALL_LOOK_EVERY).await;
+        }
+    }
+
     /// Warns of overload and of what is wrong between the hubs, since nobody may be asking for a report.
     async fn log_problems(&self) {
         // Whether the group committed at the last look that found a problem, and what was logged of that.
