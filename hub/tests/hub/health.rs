@@ -261,13 +261,13 @@ async fn forums_with_too_few_live_copies_are_told_listed_and_counted() {
     let (attic, shed) = (Volunteer::join(&hub, "attic").await, Volunteer::join(&hub, "garden shed").await);
     let opened = open(&hub, 5).await;
 
-    // Two of the three that are wanted.
+    // Each has two of the three copies that are wanted. They were opened one after another, so they are reported one after another.
     let told = eventually(|| async {
         let (status, told) = hub.ask("/readyz").await;
-        if status == 200 && told.contains("fewer live copies than wanted") { Ok(told) } else { Err(told) }
+        if status == 200 && told.contains("5 of 5 forums") { Ok(told) } else { Err(told) }
     })
     .await;
-    assert!(told.contains("5 of 5 forums") && told.contains("for more than 1 s"), "{told}");
+    assert!(told.contains("fewer live copies than wanted for more than 1 s"), "{told}");
     let (code, status) = ctl(&hub, "status").await;
     assert_eq!(code, 8, "nobody is harmed: {status}");
 

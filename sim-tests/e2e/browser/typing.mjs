@@ -35,29 +35,37 @@ export default async (person) => {
   }
 
   // She stops while she is offline for a moment, comes back and sends. That she has stopped is said no more.
-  let removals = 0;
+  const removedIds = [];
   const isRemoval = (request) => request.url().includes('/api/v1/typing') && request.postDataJSON().stop;
   const loseRemovals = () => ann.page.route(NOTICES, (route) => (isRemoval(route.request()) ? route.abort() : route.continue()));
   ann.page.on('request', (request) => {
-    removals += isRemoval(request) ? 1 : 0;
+    if (isRemoval(request)) removedIds.push(request.postDataJSON().typing_id);
   });
   await loseRemovals();
   await ann.type('I will come');
   await typist.waitFor();
   const failed = ann.page.waitForEvent('requestfailed', isRemoval);
   await ann.page.clock.fastForward(10_000);
-  await failed;
+  const replacedId = (await failed).postDataJSON().typing_id;
   await ann.page.unroute(NOTICES);
+
+  // Her message overtakes her next notice. The hub makes a new notice of that one, and her page must take it back.
+  const sent = Promise.withResolvers();
+  await ann.page.route(NOTICES, (route) => sent.promise.then(() => route.continue()), { times: 1 });
   await ann.type(' at eight');
   await ann.place.locator('#message').press('Enter');
   await ben.sees('I will come at eight');
+  const withdrawn = ann.page.waitForResponse((response) => isRemoval(response.request()));
+  sent.resolve();
+  await withdrawn;
   await isGone();
   await ann.page.clock.fastForward(10_000);
 
   // She types, and leaves.
   await ann.type('never mind');
   await typist.waitFor();
-  assert.equal(removals, 1, 'whoever has sent the message did not stop typing it');
+  const removals = removedIds.filter((id) => id === replacedId);
+  assert.equal(removals.length, 1, 'whoever has sent the message did not stop typing it');
   await ben.sees('I will come at eight');
   await ann.page.goto('about:blank');
   await isGone();
