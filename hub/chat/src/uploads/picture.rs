@@ -4,9 +4,14 @@
 
 use std::io::Cursor;
 
+use fast_image_resize::{
+    FilterType, ResizeAlg, ResizeOptions, Resizer,
+    images::{TypedImage, TypedImageRef},
+    pixels::U8x3,
+};
 use image::{
     ColorType, DynamicImage, ImageDecoder, ImageError, ImageFormat, ImageReader, Limits, RgbImage,
-    codecs::jpeg::JpegEncoder, imageops::FilterType, metadata::Orientation,
+    codecs::jpeg::JpegEncoder, metadata::Orientation,
 };
 use loop_proto::uploads::UPLOAD_BYTES_MAX;
 use zune_jpeg::{
@@ -78,8 +83,7 @@ pub fn prepare(sent: &[u8]) -> Result<Picture, Unusable> {
 
 fn prepare_in(sizes: &Sizes, sent: &[u8]) -> Result<Picture, Unusable> {
     let large = decode(sent, sizes.large)?;
-    let small_size = fitting((large.width(), large.height()), sizes.small);
-    let small = encode(&shrink(large.clone(), small_size), SMALL_QUALITY)?;
+    let small = encode(&shrink(&large, fitting(large.dimensions(), sizes.small)), SMALL_QUALITY)?;
     for quality in LARGE_QUALITIES {
         let large = encode(&large, quality)?;
         if (small.len() + large.len()) as u64 <= sizes.bytes_max {
@@ -91,7 +95,7 @@ fn prepare_in(sizes: &Sizes, sent: &[u8]) -> Result<Picture, Unusable> {
 
 /// Returns the picture upright, within these widths, and on white where it is transparent. Its format follows from its first bytes, and
 /// its size is checked before any pixel is read.
-fn decode(sent: &[u8], widths: Widths) -> Result<DynamicImage, Unusable> {
+fn decode(sent: &[u8], widths: Widths) -> Result<RgbImage, Unusable> {
     if matches!(sent.get(4..12), Some(b"ftypheic" | b"ftypheix" | b"ftypmif1")) {
         return Err(Unusable::Heic);
     }
@@ -121,9 +125,9 @@ fn decode(sent: &[u8], widths: Widths) -> Result<DynamicImage, Unusable> {
             None => on_white(DynamicImage::from_decoder(decoder).map_err(unusable)?),
         };
     // Turning a picture copies it, so it is made smaller first.
-    let mut picture = shrink(picture, size);
+    let mut picture = DynamicImage::from(shrink(&in_colour_near(picture, size), size));
     picture.apply_orientation(orientation);
-    Ok(picture)
+    Ok(picture.into_rgb8())
 }
 
 /// Returns the smallest scale at which a JPEG of this width still has the wanted one.
@@ -175,12 +179,22 @@ fn fitting_once_turned(size: (u32, u32), orientation: Orientation, widths: Width
     turned(fitting(turned(size), widths))
 }
 
-fn shrink(mut picture: DynamicImage, (width, height): (u32, u32)) -> DynamicImage {
-    // A good filter takes a multiple of a large picture's memory, so a quick one brings it near its size.
+/// Converts a picture to RGB. That copies it, so a quick filter first brings a large one near the size that it will have.
+fn in_colour_near(picture: DynamicImage, (width, height): (u32, u32)) -> RgbImage {
     if picture.width() > 4 * width {
-        picture = picture.thumbnail_exact(2 * width, 2 * height);
+        return picture.thumbnail_exact(2 * width, 2 * height).into_rgb8();
     }
-    picture.resize_exact(width, height, FilterType::CatmullRom)
+    picture.into_rgb8()
+}
+
+fn shrink(picture: &RgbImage, (width, height): (u32, u32)) -> RgbImage {
+    let mut shrunk = RgbImage::new(width, height);
+    let source = TypedImageRef::<U8x3>::from_buffer(picture.width(), picture.height(), picture);
+    let source = source.expect("the buffer is of that size");
+    let mut target = TypedImage::from_buffer(width, height, &mut shrunk).expect("the buffer is of that size");
+    let options = ResizeOptions::new().resize_alg(ResizeAlg::Convolution(FilterType::CatmullRom));
+    Resizer::new().resize_typed(&source, &mut target, &options).expect("nothing is cropped");
+    shrunk
 }
 
 fn fitting((width, height): (u32, u32), (landscape, portrait): Widths) -> (u32, u32) {
@@ -192,9 +206,9 @@ fn fitting((width, height): (u32, u32), (landscape, portrait): Widths) -> (u32, 
     (most, u32::try_from(scaled).unwrap_or(height).max(1))
 }
 
-fn encode(picture: &DynamicImage, quality: u8) -> Result<Vec<u8>, Unusable> {
+fn encode(picture: &RgbImage, quality: u8) -> Result<Vec<u8>, Unusable> {
     let mut jpeg = Vec::new();
-    let encoded = JpegEncoder::new_with_quality(&mut jpeg, quality).encode_image(&picture.to_rgb8());
+    let encoded = JpegEncoder::new_with_quality(&mut jpeg, quality).encode_image(picture);
     encoded.map(|()| jpeg).map_err(|_| Unusable::Damaged)
 }
 
@@ -261,7 +275,7 @@ mod tests {
         for (width, height) in [(257, 129), (343, 171), (515, 257), (1031, 515), (301, 603)] {
             let picture = flag(width, height);
             let [reduced, whole] = [ImageFormat::Jpeg, ImageFormat::Png]
-                .map(|format| decode(&file(&picture, format), TENTH.large).unwrap().to_rgb8());
+                .map(|format| decode(&file(&picture, format), TENTH.large).unwrap());
             assert!(reduction(width, reduced.width()).is_some());
             assert_eq!(reduced.dimensions(), whole.dimensions());
             let difference: usize =
