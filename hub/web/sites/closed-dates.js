@@ -8,8 +8,8 @@ import { language, text } from './texts.js';
 
 const ROWS_MAX = 50;
 const NOTICE_MAX = 200;
-/** Without a limit, browsers take years of six digits. */
-const LAST_DATE = '9999-12-31';
+/** Hubs refuse later dates, and without a limit browsers take years of six digits. */
+const LAST_DATE = '2999-12-31';
 const longDate = new Intl.DateTimeFormat(language, { dateStyle: 'medium', timeZone: 'UTC' });
 
 /**
