@@ -241,6 +241,19 @@ impl KnownMessages {
         behind.take_while(move |known| end.is_none_or(|end| known.place() < end))
     }
 
+    /// Returns those that stand before a place, the newest first.
+    pub fn before(&self, end: Place) -> impl Iterator<Item = &Fingerprint> {
+        self.known.iter().rev().skip_while(move |known| known.place() >= end)
+    }
+
+    /// Returns the one that stands at this place.
+    pub fn at(&self, place: Place) -> Option<&Fingerprint> {
+        let blocks = &self.known.older;
+        let passed = blocks.partition_point(|block| block.last().is_some_and(|last| last.place() < place));
+        let near: &[Fingerprint] = blocks.get(passed).map_or(&self.known.newest, |block| block);
+        near.binary_search_by_key(&place, Fingerprint::place).ok().map(|at| &near[at])
+    }
+
     /// Their number.
     pub fn count(&self) -> usize {
         self.known.len

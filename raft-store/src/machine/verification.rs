@@ -1,6 +1,6 @@
 //! The one comparison of a peer's rows with the fingerprints, for reads, checks of copies, backups and rebuilds.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use loop_proto::v1;
 
@@ -27,16 +27,21 @@ impl KnownMessages {
         }
     }
 
-    /// Compares each of these rows. Fingerprints are found by id, so that a wrong date cannot take a row out of their reach.
+    /// Compares each of these rows.
     pub fn verify_all(&self, rows: &[v1::MessageStored]) -> Vec<Verification> {
-        let mut expected: BTreeMap<u32, Option<&Fingerprint>> =
-            rows.iter().map(|row| (row.id, None)).collect();
-        let (Some(&first), Some(&last)) = (expected.keys().next(), expected.keys().next_back()) else {
-            return Vec::new();
-        };
-        for known in self.with_ids(first..=last) {
-            expected.entry(known.id).and_modify(|found| *found = Some(known));
-        }
-        rows.iter().map(|row| self.verify(row, expected[&row.id])).collect()
+        let at_its_place = |row: &v1::MessageStored| self.at((row.shouted_at_s, row.id));
+        // The others are looked up by id, so that a wrong date cannot take a row out of the fingerprints' reach.
+        let misplaced = self.by_ids(rows.iter().filter(|row| at_its_place(row).is_none()).map(|row| row.id));
+        let expected =
+            |row: &v1::MessageStored| at_its_place(row).or_else(|| misplaced.get(&row.id).copied());
+        rows.iter().map(|row| self.verify(row, expected(row))).collect()
+    }
+
+    /// Finds the fingerprints of these ids. It goes through all that stand between them.
+    fn by_ids(&self, ids: impl Iterator<Item = u32>) -> BTreeMap<u32, &Fingerprint> {
+        let ids: BTreeSet<u32> = ids.collect();
+        let Some((first, last)) = ids.first().zip(ids.last()) else { return BTreeMap::new() };
+        let wanted = self.with_ids(*first..=*last).filter(|known| ids.contains(&known.id));
+        wanted.map(|known| (known.id, known)).collect()
     }
 }
