@@ -123,7 +123,10 @@ impl HubGateway {
         if !is_fresh {
             self.log.fresh(deadline).await?;
         }
-        self.accounts.is_user(asker, user, || self.limits.read(asker), deadline).await
+        // Without a forum, each site is tried for a resumed session.
+        let pay =
+            || if asker.forum.is_some() { self.limits.read(asker) } else { self.limits.read_of_peers(asker) };
+        self.accounts.is_user(asker, user, pay, deadline).await
     }
 
     /// Ends a stream at its first item after a rotation, because it may have been routed by a pass that has ended.

@@ -125,7 +125,8 @@ pub(super) async fn open(
     let log = AgreedLog::new(state, proposer, freshness, mesh.group.clone(), io.clone());
     let cluster_config =
         ClusterConfig::new(config.clone(), folder.identity().folder, live.clone(), log.clone());
-    let windows = windows(cache, &mesh, &log, &io, &live);
+    let limits = Arc::new(Limits::new(config.limits));
+    let windows = windows(cache, &mesh, &log, &io, &live, limits.clone());
     let people = People::new(&live.chat, &env, &raft, &log, &windows, &shutdown);
     if let Some(machine) = io.machine() {
         mesh.presence.machines.set_own(machine);
@@ -148,7 +149,7 @@ pub(super) async fn open(
         assist: mounts::hall(&config, &live, &mesh, &log, &windows),
         device_papers: DevicePapers::open(devices.clone(), &config.data_dir, shutdown.clone()),
         devices,
-        limits: Arc::new(Limits::new(config.limits)),
+        limits,
         content,
         allowance: Arc::default(),
         bundled: BundledPackage::find(),
@@ -191,9 +192,11 @@ fn windows(
     log: &AgreedLog,
     io: &Io,
     live: &LiveConfig,
+    limits: Arc<Limits>,
 ) -> Arc<Windows> {
     let opinions = Opinions::new(mesh.clone(), log.clone(), io.clone(), live.policy.clone());
-    Windows::new(cache, PeerRows::new(mesh.clone(), io.clone()), Some(opinions))
+    let charge_rows = Box::new(move |from, rows| limits.charge_rows(from, rows));
+    Windows::new(cache, PeerRows::new(mesh.clone(), io.clone()), Some(opinions), charge_rows)
 }
 
 fn watch_resources(health: &Health, config: &HubConfig, env: &Environment, windows: Arc<Windows>) {

@@ -292,3 +292,36 @@ async fn a_peer_that_sends_one_message_at_a_time_does_not_keep_a_hub_busy_with_a
     assert!(found.ends_with(r#""more":false,"unsearched":true}"#), "{found}");
     hub.stop().await;
 }
+
+/// Returns a peer with these messages, and its count of questions for older ones.
+fn counting(ids: Range<u32>) -> (Answers, Arc<AtomicUsize>) {
+    let honest = having(ids, true);
+    let asked = Arc::<AtomicUsize>::default();
+    let counted = asked.clone();
+    let answers: Answers = Arc::new(move |kind| {
+        let is_for_older = matches!(&kind, Kind::Forum(rows) if rows.before.is_some());
+        counted.fetch_add(usize::from(is_for_older), Ordering::Relaxed);
+        honest(kind)
+    });
+    (answers, asked)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_short_forum_is_fetched_for_its_first_search_only() {
+    let dir = tempfile::tempdir().unwrap();
+    let (answers, asked) = counting(3000..5100);
+    let (hub, _volunteer) = with_messages(dir.path(), 3000..5100, answers).await;
+    let search = async |words: &str| {
+        let (status, body) = hub.get(&format!("/api/search?passcode=ajps_old&q={words}&ses=abc")).await;
+        let is_whole = body.contains(r#""more":false,"unsearched":false"#);
+        if is_whole { Ok(body.matches("\"id\"").count()) } else { Err(format!("{status} {body}")) }
+    };
+
+    assert_eq!(eventually(|| search("3000")).await, 1);
+    let pages = asked.load(Ordering::Relaxed);
+    assert!(pages > 0, "the hub has less than half of the messages in its window");
+    assert_eq!(search("T%C3%89A+3").await, Ok(11));
+    assert_eq!(search("rhubarb").await, Ok(0));
+    assert_eq!(asked.load(Ordering::Relaxed), pages);
+    hub.stop().await;
+}

@@ -1,12 +1,31 @@
 // Fetches exports, which hubs send in parts, and saves that of a whole site as one JSON file.
 
+import { sleep } from '../chat/state/lifetime.js';
 import { saveFile } from '../chat/view/dom.js';
-import { ask, collect, fetchSettings } from './api.js';
+import { ask, collect, fetchSettings, RequestError } from './api.js';
 import { text } from './texts.js';
 
 /**
  * @typedef {{ name: string, at_s: number, user_id: number, text: string, note: boolean }} Exported This is `SiteMessage` of `sites.proto`.
  */
+
+/**
+ * Asks for one part, and waits as often as the rate limits demand. A long export would otherwise fail, however often it is begun.
+ * @param {string} site
+ * @param {object} action
+ */
+async function askPatiently(site, action) {
+  for (;;) {
+    try {
+      return await ask(site, action);
+    } catch (error) {
+      if (!(error instanceof RequestError) || error.status !== 429) {
+        throw error;
+      }
+      await sleep(1000 * Math.max(error.waitSeconds, 1));
+    }
+  }
+}
 
 /**
  * Asks for all parts of an export. Returns its forums, and the `data` of its first part.
@@ -18,7 +37,7 @@ export async function fetchExport(site, action) {
   const forums = new Map();
   let data = null;
   for (let next = {}; next;) {
-    const reply = await ask(site, action(next));
+    const reply = await askPatiently(site, action(next));
     for (const { name, messages } of reply.export.forums) {
       forums.set(name, (forums.get(name) ?? []).concat(messages));
     }

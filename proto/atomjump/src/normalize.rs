@@ -12,6 +12,7 @@ pub fn for_search(text: &str) -> String {
     let mut folded = String::with_capacity(text.len());
     for c in text.nfkd() {
         match c {
+            c if c.is_ascii() => folded.push(c.to_ascii_lowercase()),
             // Accents of Latin, Greek and Cyrillic; vowel points of Hebrew and Arabic, and the Arabic filler.
             '\u{300}'..='\u{36f}'
             | '\u{591}'..='\u{5bd}'
@@ -22,7 +23,7 @@ pub fn for_search(text: &str) -> String {
             '‘' | '’' | 'ʼ' => folded.push('\''),
             '“' | '”' | '„' => folded.push('"'),
             '\u{2010}'..='\u{2015}' => folded.push('-'),
-            c if !c.is_ascii() && !c.is_whitespace() && is_unseen(c) => {}
+            c if !c.is_whitespace() && is_unseen(c) => {}
             // No letters are added to these alphabets any more, so machines with older tables agree. By way of the capital, ß is ss.
             '\0'..='\u{5ff}' | '\u{1e00}'..='\u{1fff}' => {
                 let lower = c.to_lowercase().flat_map(char::to_uppercase).flat_map(char::to_lowercase);
@@ -31,7 +32,7 @@ pub fn for_search(text: &str) -> String {
             c => folded.push(c),
         }
     }
-    folded.nfc().collect()
+    if folded.is_ascii() { folded } else { folded.nfc().collect() }
 }
 
 /// Unicode does not take these letters apart, but people who lack them type the plain ones.

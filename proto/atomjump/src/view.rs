@@ -119,7 +119,7 @@ impl Row {
     }
 
     /// Returns its text as searches compare it. If that has to be made first, `made` gets its bytes.
-    pub(crate) fn searched_text(&self, made: impl FnOnce(usize)) -> &str {
+    pub fn searched_text(&self, made: impl FnOnce(usize)) -> &str {
         self.searched_text.get_or_init(|| {
             let text = normalize::for_search(&self.message.text);
             made(text.len());
@@ -128,7 +128,7 @@ impl Row {
     }
 
     /// Returns the bytes of the text that is kept for searches. [`Self::bytes`] leaves these out.
-    pub(crate) fn searched_bytes(&self) -> usize {
+    pub fn searched_bytes(&self) -> usize {
         self.searched_text.get().map_or(0, |text| text.len())
     }
 

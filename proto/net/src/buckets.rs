@@ -96,19 +96,32 @@ impl<K: Clone + Ord> Buckets<K> {
             return Err(longest);
         }
         for (who, pace) in of {
-            let cost = pace.every * tokens;
-            if let Some(bucket) = buckets.get_mut(who) {
-                bucket.take(cost, now);
-                continue;
-            }
-            if buckets.len() >= self.most {
-                make_room(&mut buckets, self.most, now);
-            }
-            let mut bucket = Bucket::full(now);
-            bucket.take(cost, now);
-            buckets.insert(who.clone(), bucket);
+            self.charge(&mut buckets, who, pace.every * tokens, now);
         }
         Ok(())
+    }
+
+    /// Takes so many tokens out of a bucket even if it has too few, but lets it owe at most one burst. Its owner is then refused until the
+    /// debt is paid off.
+    pub fn overdraw(&self, tokens: u32, (who, pace): (&K, Pace)) {
+        let now = Instant::now();
+        let mut buckets = self.buckets.lock();
+        let taken = buckets.get(who).map_or(Duration::ZERO, |bucket| bucket.tokens.debt(now));
+        let left = (pace.every * pace.burst * 2).saturating_sub(taken);
+        self.charge(&mut buckets, who, left.min(pace.every * tokens), now);
+    }
+
+    fn charge(&self, buckets: &mut BTreeMap<K, Bucket>, who: &K, cost: Duration, now: Instant) {
+        if let Some(bucket) = buckets.get_mut(who) {
+            bucket.take(cost, now);
+            return;
+        }
+        if buckets.len() >= self.most {
+            make_room(buckets, self.most, now);
+        }
+        let mut bucket = Bucket::full(now);
+        bucket.take(cost, now);
+        buckets.insert(who.clone(), bucket);
     }
 
     /// Gives tokens back that somebody has taken in vain.

@@ -34,6 +34,8 @@ const MESSAGE: u32 = 4;
 /// What a call costs, in reads, for which volunteers' machines are asked: older messages take some hundred kilobytes of somebody's line, and
 /// a search in all of a forum more than a megabyte.
 const OF_PEERS: u32 = 10;
+/// Fetching so many older messages from a peer costs about as much as a read.
+const ROWS_FOR_A_READ: usize = 50;
 /// A longer page may need more than a hub keeps of a forum.
 const CHEAP_PAGE_MAX: usize = 100;
 
@@ -122,6 +124,15 @@ impl Limits {
     /// Takes the cost of a read for which peers are asked, such as a search, a download, or a page of older messages.
     pub fn read_of_peers(&self, asker: &Asker) -> Result<(), CallError> {
         self.reads.take(OF_PEERS, asker)
+    }
+
+    /// Takes the cost of older messages that were fetched for a client from its address. Nobody knows beforehand how many a request needs.
+    /// So that request goes on, and the next one waits if the address has spent too much.
+    pub fn charge_rows(&self, from: IpAddr, rows: usize) {
+        let tokens = u32::try_from(rows / ROWS_FOR_A_READ).unwrap_or(u32::MAX);
+        for (who, pace) in self.reads.payers("", counted(from), None) {
+            self.reads.buckets.overdraw(tokens, (&who, pace));
+        }
     }
 
     /// Takes the cost of a request for counts. Each `uncached` forum has to be loaded, which costs as much as its list would.
@@ -359,6 +370,24 @@ mod tests {
             (0..1000).filter(|_| limits.charge_counts(&ann(), forums).is_ok()).count()
         };
         assert_eq!([0, 10, 100].map(requests), [40, 20, 3]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_address_waits_until_it_has_paid_for_its_rows_but_never_for_long() {
+        let limits = Limits::new(LimitsConfig::USUAL);
+        let fetch = |pages, rows| (0..pages).for_each(|_| limits.charge_rows(HOME.parse().unwrap(), rows));
+        fetch(100_000, 20);
+        assert_eq!(limits.read(&ann()), Ok(()), "a large desk's short conversations can be exported");
+
+        // A burst has 2,000 full pages, and a second pays for 100 more.
+        fetch(2250, 500);
+        assert_eq!(limits.read(&ann()), Err(CallError::TooFast(3)));
+        assert_eq!(limits.read(&Asker { client: client("ann", "192.0.2.2"), ..ann() }), Ok(()));
+        advance(Duration::from_secs(3)).await;
+        assert_eq!(limits.read(&ann()), Ok(()));
+
+        fetch(100_000, 500);
+        assert_eq!(limits.read(&ann()), Err(CallError::TooFast(21)));
     }
 
     #[tokio::test(start_paused = true)]

@@ -5,13 +5,12 @@ use futures::future::BoxFuture;
 use loop_atomjump::{ForumWindow, People, Session, Viewer, viewer};
 use loop_hub_gateway::{Anchor, Asker, CallError, EventCursor, ForumError, MessageError, Span};
 use loop_proto::{ids::ForumId, v1};
-use loop_raft_store::machine::HubState;
 use tokio::time::Instant;
 
 use super::{descriptions::Origin, parts::Calls, programs::Place};
 use crate::{
     describe::{Describer, names_people},
-    windows::HubView,
+    windows::{HubView, JoinedPage},
 };
 
 /// About what a message's JSON has beside its text.
@@ -53,7 +52,7 @@ impl Calls {
             let listing = self.listing(asker, deadline).await?;
             if let (Some(forum), Span::Newest) = (listing.forum, span) {
                 let join = |viewer: Viewer<'_>, window: &ForumWindow, view: &HubView<'_>| {
-                    self.newest_json(&listing, &newest_rows(&viewer, window, limit)?, limit, view)
+                    self.newest_json(&listing, &viewer, window, limit, view)
                 };
                 let json = self.in_window(&listing, limit, deadline, join).await?;
                 if let Some(json) = json.filter(|_| !self.windows.lacks_rows(forum)) {
@@ -124,29 +123,34 @@ impl Calls {
     fn newest_json(
         &self,
         listing: &Listing,
-        rows: &[&v1::MessageStored],
+        viewer: &Viewer<'_>,
+        window: &ForumWindow,
         limit: usize,
         view: &HubView<'_>,
     ) -> Option<Bytes> {
         let place = view.list?;
-        let (rows, frame) = frame_of(rows, (Span::Newest, limit));
-        let texts: usize = rows.iter().map(|row| row.text.len() + FIELDS_BYTES).sum();
-        let mut json = Vec::with_capacity(texts + FIELDS_BYTES);
-
-        json.extend_from_slice(PAGE_START);
-        let people = People::default();
-        let write = |state: &HubState| {
-            place.write_json(rows, &Describer::new(state, listing.asker.forum_key(), &people), &mut json)
+        let join = |describer: &Describer<'_>| {
+            let rows = newest_rows(viewer, window, limit)?;
+            let (rows, frame) = frame_of(&rows, (Span::Newest, limit));
+            let bytes = rows.iter().map(|row| row.text.len() + FIELDS_BYTES).sum();
+            let empty =
+                JoinedPage { json: Vec::with_capacity(bytes), limit, older: frame.older, authors: None };
+            place.join_page(empty, rows, describer, lists_no_whisper(window, limit))
         };
-        if !self.log.read(write) {
-            return None;
-        }
+        let people = People::default();
+        let page = self.log.read(|state| {
+            let describer = Describer::new(state, listing.asker.forum_key(), &people);
+            place.kept_page(limit, &describer).or_else(|| join(&describer))
+        })?;
 
-        let frame = json_of(&v1::MessagePage { cursor: listing.cursor.clone(), ..frame });
-        json.extend_from_slice(
-            frame.strip_prefix(PAGE_START).expect("the messages are a page's first field"),
-        );
-        Some(json.into())
+        let frame = v1::MessagePage {
+            cursor: listing.cursor.clone(),
+            older: page.older.clone(),
+            ..Default::default()
+        };
+        let frame = json_of(&frame);
+        let rest = frame.strip_prefix(PAGE_START).expect("the messages are a page's first field");
+        Some([PAGE_START, &page.json, rest].concat().into())
     }
 
     /// Makes the usual page straight from the window's rows. Returns `None` if it needs the people whom its messages name.
@@ -262,6 +266,12 @@ fn newest_rows<'a>(
     let mut rows = Vec::with_capacity(limit + 1);
     rows.extend(visible.take(limit + 1));
     (rows.len() > limit || window.below().is_none()).then_some(rows)
+}
+
+/// Returns whether [`newest_rows`] gives every reader the same rows.
+fn lists_no_whisper(window: &ForumWindow, limit: usize) -> bool {
+    let listed = window.active_before(None).filter(|row| !is_typing(row));
+    listed.take(limit + 1).all(|row| row.whisper_to_address.is_empty())
 }
 
 fn json_of(page: &v1::MessagePage) -> Bytes {

@@ -29,7 +29,7 @@ use tokio::time::Instant;
 use super::{descriptions::Origin, parts::Calls, read::Entered};
 use crate::{
     access::Grant,
-    windows::{CheckedRow, HubView, LOADED_MESSAGES, PAGE_MESSAGES, Source, Walk},
+    windows::{CheckedRow, HubView, LOADED_MESSAGES, Source, Walk},
 };
 
 /// Searches that keep replicas busy at once, and those for one address. Others wait for their turn.
@@ -54,12 +54,16 @@ pub fn search_turns() -> Turns {
     Turns::new(SEARCHES_MAX, OF_ONE_ADDRESS_MAX)
 }
 
-/// The trusted peers of a forum that has more messages than its window and one page, or of which the hubs do not know all messages.
-pub(crate) fn trusted_for_search(state: &HubState, forum: ForumId) -> Vec<PeerId> {
-    let is_short = state
+/// Returns whether a forum is short enough to be looked through, and the hubs know all its messages.
+fn is_short(state: &HubState, forum: ForumId) -> bool {
+    state
         .known_messages(forum)
-        .is_some_and(|known| known.count() <= LOADED_MESSAGES + PAGE_MESSAGES && known.is_complete());
-    let forum = state.forum(forum).filter(|forum| !is_short && forum.gap.is_none());
+        .is_some_and(|known| known.count() <= LOOKED_THROUGH_MIN && known.is_complete())
+}
+
+/// Returns the trusted peers of a forum, unless it is short.
+pub(crate) fn trusted_for_search(state: &HubState, forum: ForumId) -> Vec<PeerId> {
+    let forum = state.forum(forum).filter(|forum| !is_short(state, forum.id) && forum.gap.is_none());
     forum.into_iter().flat_map(|forum| forum.serving()).filter(|peer| state.is_trusted(*peer)).collect()
 }
 
@@ -92,7 +96,7 @@ impl EncryptedMatches {
     }
 }
 
-/// What a search has looked through below a window.
+/// What a search has looked through below a window. A run of kept rows counts as a page that has only its matches.
 #[derive(Default)]
 struct LookedThrough {
     pages: usize,
@@ -247,7 +251,11 @@ impl Calls {
         }
 
         // Then whole pages, as far as hubs know what stands there, and there is time and room.
-        walk.source = Source::Replicas;
+        if self.log.read(|state| is_short(state, forum)) {
+            walk.use_kept_rows(&wanted.sought);
+        } else {
+            walk.source = Source::Replicas;
+        }
         let until = Instant::now() + LOOKED_THROUGH_WITHIN;
         let known = || self.log.read(|state| state.known_messages(forum));
         let may_go_on = |place, read: &LookedThrough| {

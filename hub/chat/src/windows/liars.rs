@@ -22,7 +22,7 @@ pub(super) const FORUM: u32 = 178;
 const FIRST: u32 = 2867;
 
 /// The `nth` message of the forum.
-fn message(nth: u32) -> v1::MessageStored {
+pub(super) fn message(nth: u32) -> v1::MessageStored {
     v1::MessageStored {
         id: FIRST + nth,
         forum_id: FORUM,
@@ -59,7 +59,7 @@ fn with_forum_within(bounds: Bounds, level: u32, more: impl IntoIterator<Item = 
 }
 
 /// What the hubs know of it when so many were written.
-fn known(count: u32) -> KnownMessages {
+pub(super) fn known(count: u32) -> KnownMessages {
     known_within(Bounds::STANDARD, count)
 }
 

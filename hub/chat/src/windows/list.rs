@@ -1,14 +1,17 @@
 //! The list that was made last of a forum's window, and the last change of one. Whoever polls a forum is mostly shown what the one before
 //! was, and so is whoever watches it.
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{
+    Arc,
+    atomic::{AtomicBool, Ordering},
+};
 
 use bytes::Bytes;
 use loop_atomjump::{Changed, KeptChange, KeptList, ListForm, Shown};
 use loop_proto::v1;
 use parking_lot::Mutex;
 
-use super::message_json::MessageJson;
+use super::message_json::{JoinedPage, MessageJson};
 use crate::describe::Describer;
 
 /// A place for them. Whoever changes the window clears it before anybody looks again.
@@ -16,6 +19,7 @@ use crate::describe::Describer;
 pub struct ListPlace {
     list: Mutex<Option<KeptList>>,
     change: Mutex<Option<KeptChange>>,
+    page: Mutex<Option<Arc<JoinedPage>>>,
     /// Unlike the lists, this outlasts changes of other messages.
     json: Mutex<MessageJson>,
     /// One of them came since somebody last asked.
@@ -51,20 +55,42 @@ impl ListPlace {
         self.note_growth();
     }
 
-    /// Appends the API's JSON of these messages of the window. Returns `false` if one of them may mention somebody.
-    pub(crate) fn write_json(
+    /// Returns the API's newest page, if the one that was kept is still right for this limit.
+    pub(crate) fn kept_page(&self, limit: usize, describer: &Describer<'_>) -> Option<Arc<JoinedPage>> {
+        let page = self.page.lock().clone();
+        page.filter(|page| page.serves(limit, describer))
+    }
+
+    /// Joins the JSON of these messages of the window into an empty page. Returns `None` if one of them may mention somebody.
+    ///
+    /// The page is kept if it `is_alike_for_all` readers.
+    pub(crate) fn join_page(
         &self,
+        mut page: JoinedPage,
         rows: &[&v1::MessageStored],
         describer: &Describer<'_>,
-        out: &mut Vec<u8>,
-    ) -> bool {
+        is_alike_for_all: bool,
+    ) -> Option<Arc<JoinedPage>> {
         let mut json = self.json.lock();
         let bytes_before = json.bytes();
-        let is_written = json.write(rows, describer, out);
+        let is_written = json.write(rows, describer, &mut page.json);
         if json.bytes() > bytes_before {
             self.note_growth();
         }
-        is_written
+        if !is_written {
+            return None;
+        }
+        page.authors = if is_alike_for_all { json.authors_of(rows) } else { None };
+        drop(json);
+
+        let page = Arc::new(page);
+        let mut kept = self.page.lock();
+        // Readers with different limits would otherwise replace one another's page at each request.
+        if page.authors.is_some() && kept.as_ref().is_none_or(|kept| kept.limit == page.limit) {
+            *kept = Some(page.clone());
+            self.note_growth();
+        }
+        Some(page)
     }
 
     /// Drops the JSON of a message that has changed or is gone.
@@ -76,6 +102,7 @@ impl ListPlace {
     pub(super) fn clear_lists(&self) {
         *self.list.lock() = None;
         *self.change.lock() = None;
+        *self.page.lock() = None;
     }
 
     /// There is nothing any more.
@@ -98,7 +125,8 @@ impl ListPlace {
     pub fn bytes(&self) -> usize {
         let list = self.list.lock().as_ref().map_or(0, KeptList::bytes);
         let change = self.change.lock().as_ref().map_or(0, KeptChange::bytes);
-        list + change + self.json.lock().bytes()
+        let page = self.page.lock().as_ref().map_or(0, |page| page.bytes());
+        list + change + page + self.json.lock().bytes()
     }
 }
 

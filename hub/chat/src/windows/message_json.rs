@@ -1,7 +1,7 @@
 //! Keeps the JSON of a window's messages, from which the API's newest page is joined.
 //!
-//! Each request still decides which messages its reader may see, and looks up what their authors are to the forum's site. So only a
-//! new version of a message has to remove its JSON.
+//! Each request looks up what the authors are to the forum's site, so only a new version of a message has to remove its JSON. A page
+//! without private messages is the same for all readers, and is also kept whole, until the window changes.
 
 use std::collections::BTreeMap;
 
@@ -34,7 +34,38 @@ impl Entry {
     }
 }
 
+/// The JSON of a page's messages, with commas between them.
+pub(crate) struct JoinedPage {
+    pub json: Vec<u8>,
+    /// The page was asked for with this limit.
+    pub limit: usize,
+    /// This is the anchor of the next page, if there is one.
+    pub older: Option<String>,
+    /// The JSON is valid for as long as its authors have these standings. Without them, it is valid for one request only.
+    pub authors: Option<Vec<(u32, Standing)>>,
+}
+
+impl JoinedPage {
+    /// Returns whether a request with this limit would get the same JSON now.
+    pub fn serves(&self, limit: usize, describer: &Describer<'_>) -> bool {
+        let is_unchanged = |(user, standing): &(u32, Standing)| describer.standing(*user) == *standing;
+        self.limit == limit && self.authors.as_ref().is_some_and(|authors| authors.iter().all(is_unchanged))
+    }
+
+    /// Returns what it costs in memory.
+    pub fn bytes(&self) -> usize {
+        self.json.capacity() + self.authors.as_deref().map_or(0, size_of_val)
+    }
+}
+
 impl MessageJson {
+    /// Returns the authors of these messages with their standings, if the JSON of each one is kept.
+    pub fn authors_of(&self, rows: &[&v1::MessageStored]) -> Option<Vec<(u32, Standing)>> {
+        rows.iter()
+            .map(|row| Some((row.author_id.unwrap_or(0), self.entries.get(&row.id)?.standing)))
+            .collect()
+    }
+
     /// Appends these messages to `out`, with commas between them. Returns `false` if one of them may mention somebody, or has a recipient.
     pub fn write(
         &mut self,
@@ -56,6 +87,7 @@ impl MessageJson {
                 return false;
             }
 
+            self.forget(row.id);
             let start = out.len();
             serde_json::to_writer(&mut *out, &describer.message(row)).expect("it has only plain values");
             if keeps && standing.allows_keeping_json_of(row) {
@@ -66,7 +98,6 @@ impl MessageJson {
     }
 
     fn keep(&mut self, id: u32, entry: Entry) {
-        self.forget(id);
         if let Some(oldest) = self.entries.keys().next().filter(|_| self.entries.len() == MESSAGES_MAX) {
             self.forget(*oldest);
         }
@@ -138,6 +169,35 @@ mod tests {
         expect(&site, "Cake shop");
         site.store(record("Cake shop", vec![]));
         expect(&site, "Anon 40");
+    }
+
+    #[test]
+    fn a_joined_page_serves_only_its_limit_and_the_standings_that_it_was_made_with() {
+        let mut site = TestSite::new(false);
+        let rows = [row(2, 414, "Ann", "tea"), row(1, 40, "Anon 12", "milk")];
+        let mut json = MessageJson::default();
+        let mut joined = |site: &TestSite| {
+            written(&mut json, &site.state(), &rows);
+            JoinedPage {
+                json: Vec::new(),
+                limit: 25,
+                older: None,
+                authors: json.authors_of(&Vec::from_iter(&rows)),
+            }
+        };
+        let serves = |page: &JoinedPage, limit, site: &TestSite| {
+            page.serves(limit, &Describer::in_scope(&site.state(), Some(SITE), &People::default()))
+        };
+
+        assert!(!serves(&joined(&site), 25, &site), "nothing is kept of a first list");
+        let page = joined(&site);
+        assert!(serves(&page, 25, &site) && !serves(&page, 24, &site));
+        site.sign_on(1);
+        assert!(!serves(&page, 25, &site) && serves(&joined(&site), 25, &site));
+
+        // A moderator without a name is shown under the site's, which can change at any time.
+        site.store(Value::Site(Box::new(v1::SiteRecord { moderators: vec![40], ..Default::default() })));
+        assert!(joined(&site).authors.is_none());
     }
 
     #[test]

@@ -26,6 +26,7 @@ mod opinions;
 #[cfg(test)]
 mod private_rows;
 mod question;
+mod searched_rows;
 mod slot;
 mod subscribers;
 mod table;
@@ -69,8 +70,8 @@ pub use self::{
 };
 pub(crate) use self::{
     check::DAMAGED,
+    message_json::JoinedPage,
     need::{LISTED_MESSAGES, Need},
-    older::PAGE_MESSAGES,
     walk::{CheckedRow, Source, Walk},
 };
 use self::{
@@ -98,6 +99,9 @@ const LOADS_AT_ONCE: (usize, usize) = (64, 1024);
 /// Titles that are kept for operators.
 const TITLES_MAX: NonZeroUsize = NonZeroUsize::new(4096).unwrap();
 
+/// This is called with a client's address and the number of older messages that a walk has fetched for it.
+pub type RowCharge = Box<dyn Fn(IpAddr, usize) + Send + Sync>;
+
 /// All windows of one hub.
 pub struct Windows {
     /// Those that are loaded.
@@ -105,6 +109,7 @@ pub struct Windows {
     rows: PeerRows,
     spare_rows: SpareRows,
     opinions: Option<Opinions>,
+    charge_rows: RowCharge,
     /// Turns of answers that need older messages.
     long_answers: Turns,
     /// Places of loads. These outlive their readers, so nothing else bounds them.
@@ -117,7 +122,12 @@ pub struct Windows {
 
 impl Windows {
     /// Fills `cache` with rows from peers. Without `opinions`, these are not compared with anything.
-    pub fn new(cache: Arc<WindowCache>, rows: PeerRows, opinions: Option<Opinions>) -> Arc<Self> {
+    pub fn new(
+        cache: Arc<WindowCache>,
+        rows: PeerRows,
+        opinions: Option<Opinions>,
+        charge_rows: RowCharge,
+    ) -> Arc<Self> {
         let long_answers = Turns::new(LONG_ANSWERS_MAX, OF_ONE_ADDRESS_MAX);
         let loads = Arc::new(Semaphore::new(loads_max(&cache)));
         Arc::new(Self {
@@ -125,6 +135,7 @@ impl Windows {
             rows,
             spare_rows: SpareRows::default(),
             opinions,
+            charge_rows,
             long_answers,
             loads,
             indexing: Arc::new(Semaphore::new(1)),

@@ -23,7 +23,7 @@ use super::{
 use crate::access::Grant;
 
 /// Messages in one page from below a window: usually a hundred and fifty kilobytes, for which others who use the same line wait.
-pub(crate) const PAGE_MESSAGES: usize = 500;
+pub(super) const PAGE_MESSAGES: usize = 500;
 
 impl Windows {
     /// The older messages that are kept with a window.

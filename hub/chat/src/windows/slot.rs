@@ -26,6 +26,7 @@ use tokio::time::Instant;
 use super::{
     check::{Page, make_harmless},
     list::ListPlace,
+    searched_rows::SearchedRows,
     view::{Older, Position},
 };
 
@@ -43,6 +44,8 @@ pub(super) struct Slot {
     pub list: ListPlace,
     /// What was fetched last from below the window: browsers that show more than it has poll as often as others.
     older: Mutex<Arc<Older>>,
+    /// Searches have fetched these rows from below the window. Unlike `older`, they outlast changes of other messages.
+    pub searched: Mutex<SearchedRows>,
     /// The page that is under way from below the window, with what it goes on from.
     paging: Mutex<Option<(Arc<Older>, Position, Paging)>>,
     /// Whose rows the window began with; `None`: all of it came with the log.
@@ -158,6 +161,7 @@ impl Slot {
     fn change(&self) -> RwLockWriteGuard<'_, Contents> {
         let contents = self.change_messages();
         self.list.clear();
+        *self.searched.lock() = SearchedRows::default();
         contents
     }
 
@@ -328,9 +332,12 @@ impl Slot {
         let mut contents = self.change_messages();
         match &mut *contents {
             Contents::Ready(loaded) => {
-                loaded.apply(record, facts, |id| self.list.forget_json(id));
+                loaded.apply(record, facts, |id| {
+                    self.list.forget_json(id);
+                    self.searched.lock().forget(id);
+                });
                 loaded.growing.take_if(|kept| !kept.push(record, facts));
-                return Some(loaded.window.bytes() + self.list.bytes());
+                return Some(loaded.window.bytes() + self.bytes_beside_window());
             }
             Contents::Loading(kept) => {
                 if !kept.push(record, facts) {
@@ -349,7 +356,12 @@ impl Slot {
 
     /// What its window costs, what was made of it, and what was fetched from below it.
     pub fn bytes(&self) -> usize {
-        self.read(ForumWindow::bytes).unwrap_or(0) + self.list.bytes() + self.older().bytes()
+        self.read(ForumWindow::bytes).unwrap_or(0) + self.bytes_beside_window()
+    }
+
+    fn bytes_beside_window(&self) -> usize {
+        let searched = self.searched.lock().bytes();
+        searched + self.list.bytes() + self.older().bytes()
     }
 }
 

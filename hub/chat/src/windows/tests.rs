@@ -37,7 +37,7 @@ pub(super) fn open_within(mesh: Mesh, state: HubState, bytes: usize) -> (Arc<Win
     let dir = Arc::new(RealDir::open(folder.path()).unwrap());
     let restored = Restored::open(dir, Sink::Thread, state, level::KNOWN).unwrap();
     let cache = WindowCache::new(restored.reader.clone(), bytes);
-    (Windows::new(cache, PeerRows::new(mesh, Io::system()), None), (restored, folder))
+    (Windows::new(cache, PeerRows::new(mesh, Io::system()), None, Box::new(|_, _| ())), (restored, folder))
 }
 
 /// Of a hub without peers.

@@ -54,6 +54,8 @@ impl Deref for CheckedRow {
 /// Where the rows come from.
 pub(crate) enum Source<'a> {
     Replicas,
+    /// Replicas send whole pages, and the hub keeps them for the next search. Of kept rows, only those with these words are handed out.
+    Kept(&'a Sought),
     /// What replicas find; only these trusted peers, if some are named.
     Search(&'a Sought, Option<Vec<PeerId>>),
     /// The hubs keep the window of a forum whose peers are all away, and it is all that readers see until one returns.
@@ -110,6 +112,19 @@ impl<'a> Walk<'a> {
         Self { page_messages: messages.clamp(1, PAGE_MESSAGES), ..self }
     }
 
+    /// Lets the walk go on through [`Source::Kept`], and fits its next page to the rows that are missing there.
+    pub fn use_kept_rows(&mut self, sought: &'a Sought) {
+        self.source = Source::Kept(sought);
+        // Usually only the few rows are missing that have left the window since the last search.
+        let slot = self.windows.cache.table.lock().get(self.forum);
+        let known = self.windows.cache.state.read(|state| state.known_messages(self.forum));
+        let Some((slot, known)) = slot.zip(known) else { return };
+        let missing = slot.searched.lock().missing_below(&known, self.position());
+        if (1..PAGE_MESSAGES).contains(&missing) {
+            self.page_messages = missing;
+        }
+    }
+
     /// The same walk through the window alone, if the forum's peers are all away.
     pub fn deserted(self, is_deserted: bool) -> Self {
         if is_deserted { Self { source: Source::Window, ..self } } else { self }
@@ -143,6 +158,9 @@ impl<'a> Walk<'a> {
         if self.is_exhausted {
             return self.loss.clone().map_or(Ok(None), Err);
         }
+        if let Some(matches) = self.search_kept_rows() {
+            return Ok(Some(matches));
+        }
         let (sender, mut page) = self.fetch().await?;
         self.is_exhausted = page.is_complete || page.messages.is_empty();
         self.is_verified &= page.is_verified || matches!(self.source, Source::Search(..));
@@ -158,6 +176,9 @@ impl<'a> Walk<'a> {
         let (known, is_from_trusted_peer) = self.windows.cache.state.read(|state| {
             (state.known_messages(self.forum), sender.is_some_and(|peer| state.is_trusted(peer)))
         });
+        if matches!(self.source, Source::Kept(_)) {
+            self.keep_rows(&page.messages);
+        }
         let verifications = match known {
             _ if page.is_verified => vec![Verification::Verified; page.messages.len()],
             Some(known) => known.verify_all(&page.messages),
@@ -169,17 +190,58 @@ impl<'a> Walk<'a> {
         ))
     }
 
+    /// Goes on through the rows that earlier searches have kept. Returns `None` if the next row must be fetched.
+    fn search_kept_rows(&mut self) -> Option<Vec<CheckedRow>> {
+        let Source::Kept(sought) = self.source else { return None };
+        let cache = &self.windows.cache;
+        let slot = cache.table.lock().get(self.forum)?;
+        let (known, key, tombstones) = cache.state.read(|state| {
+            Some((
+                state.known_messages(self.forum)?,
+                state.forum(self.forum)?.key,
+                state.tombstones().clone(),
+            ))
+        })?;
+        let run = slot.searched.lock().search(&known, self.position(), sought)?;
+        self.next = Which::Newest(Some(run.end));
+        self.is_exhausted = run.is_last;
+
+        let matches = run.matches.iter().map(|row| &row.message);
+        let shown = matches.filter(|row| !tombstones.covers(key, row.id, row.shouted_at_s)).cloned();
+        let verified =
+            |row| CheckedRow { row, verification: Verification::Verified, is_from_trusted_peer: false };
+        Some(shown.map(verified).collect())
+    }
+
+    fn keep_rows(&self, rows: &[v1::MessageStored]) {
+        let cache = &self.windows.cache;
+        let known = || cache.state.read(|state| state.known_messages(self.forum));
+        let slot = cache.table.lock().get(self.forum);
+        let Some((slot, before)) = slot.zip(known()) else { return };
+        // Applying the log needs this lock too, so it is released after each row.
+        for row in rows {
+            slot.searched.lock().keep(&before, row);
+        }
+        // A message may have been erased while its row was on its way.
+        let after = known();
+        slot.searched.lock().forget_outdated(after.as_ref());
+        cache.resize(self.forum, &slot, slot.bytes());
+    }
+
     async fn fetch(&mut self) -> Result<(Option<PeerId>, Page), CallError> {
         let Self { windows, forum, next, .. } = *self;
         let deadline = self.deadline.unwrap_or_else(|| Instant::now() + LOADED_WITHIN);
         match &self.source {
-            Source::Replicas => {
+            Source::Replicas | Source::Kept(_) => {
                 let _turn = windows.turn(self.client, deadline).await?;
                 let (peer, page) = windows.page(forum, next, self.page_messages, deadline).await?;
+                (windows.charge_rows)(self.client, page.messages.len());
                 self.page_messages = PAGE_MESSAGES;
                 Ok((Some(peer), page))
             }
             Source::Search(sought, only) => {
+                // The hub does not see how many rows the peer looks through, so it counts a full page.
+                (windows.charge_rows)(self.client, PAGE_MESSAGES);
                 Ok((None, windows.found_by(forum, self.position(), sought, only.as_deref(), deadline).await?))
             }
             Source::Window => {
