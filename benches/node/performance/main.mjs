@@ -36,8 +36,8 @@ const PARTS = {
   projection: { measure: measureProjection, report: reportProjection },
 };
 const ALL_PARTS = Object.keys(PARTS);
-/** The pages are made of these parts. The others run only when they are named, and print their tables. */
-const PUBLISHED_PARTS = ['requests', 'watchers', 'desk', 'cluster', 'growth'];
+/** The pages are made of these parts. The other one needs MariaDB, and runs only when it is named. */
+const PUBLISHED_PARTS = ALL_PARTS.filter((name) => name !== 'projection');
 
 const USAGE = `Usage: node benches/node/performance/main.mjs PROGRAMS [OPTIONS]
   PROGRAMS        the folder with loop-hub, hubctl, loop-peer and loop-local
