@@ -3,7 +3,7 @@
 //! Only long forums are indexed, and the others are scanned. Triggers queue each message that changes, and the writer indexes the queue
 //! between its transactions. Queued messages count as candidates, so an index that lags or is being built is slow, but misses no word.
 
-use std::collections::BTreeSet;
+use std::{cmp::Reverse, collections::BTreeSet};
 
 use loop_atomjump::normalize;
 use loop_proto::v1;
@@ -22,6 +22,13 @@ const BATCH_MAX: u32 = 1024;
 const BATCH_BYTES_MAX: usize = 2 << 20;
 /// So many candidates are fetched by id and sorted. With more, it is cheaper to walk the forum in its order.
 const SORTED_MAX: u32 = 5000;
+/// A search first tries only so many of its trigrams, the rarest ones. Intersecting a common one takes as long as reading all its ids.
+const RAREST_GRAMS: usize = 3;
+/// They may leave so many candidates. With more, it is cheaper to intersect all trigrams than to read the rows. A peer looks at more
+/// rows than these for one answer, so false candidates never shorten a search.
+const RAREST_CANDIDATES_MAX: u32 = 1500;
+/// The first so many ids of a trigram tell how rare it is.
+const SAMPLED_IDS: u32 = 128;
 /// Characters of a token. Shorter words are looked up as prefixes.
 const GRAM: usize = 3;
 /// Each prefix merges many lists of the index. Further short words are only checked in the candidates.
@@ -145,11 +152,7 @@ pub fn candidates(
     if !search_tables::has_forum(connection, forum)? {
         return rows::older(connection, (forum, before), limit, visit);
     }
-    let query = query_of(forum, normalized);
-    let (condition, wanted) = match few_candidates(connection, &query)? {
-        Some(ids) => (BY_ID, ids),
-        None => (IN_ORDER, query),
-    };
+    let (condition, wanted) = narrow(connection, forum, normalized)?;
     let mut statement = connection.prepare_cached(&format!(
         "SELECT {MESSAGE_COLUMNS} FROM tbl_ssshout WHERE {condition} AND {BELOW} \
          ORDER BY date_when_shouted DESC, int_ssshout_id DESC LIMIT ?5"
@@ -158,13 +161,42 @@ pub fn candidates(
     rows::show(statement.query(params![wanted, forum, rows::signed(before.0), before.1, limit])?, visit)
 }
 
-/// Returns the ids of a query's candidates as a JSON array, unless they are more than [`SORTED_MAX`].
-fn few_candidates(connection: &Connection, query: &str) -> rusqlite::Result<Option<String>> {
+/// Returns the cheapest condition that all messages with these words meet, and its first parameter.
+fn narrow(connection: &Connection, forum: u32, normalized: &str) -> rusqlite::Result<(&'static str, String)> {
+    let Terms { grams, prefixes } = Terms::of(forum, normalized);
+    if grams.len() > RAREST_GRAMS {
+        let query = [rarest(connection, &grams)?, prefixes.clone()].concat().join(" AND ");
+        if let Some(ids) = few_candidates(connection, &query, RAREST_CANDIDATES_MAX)? {
+            return Ok((BY_ID, ids));
+        }
+    }
+    let query = [grams, prefixes].concat().join(" AND ");
+    Ok(match few_candidates(connection, &query, SORTED_MAX)? {
+        Some(ids) => (BY_ID, ids),
+        None => (IN_ORDER, query),
+    })
+}
+
+/// Returns the [`RAREST_GRAMS`] trigrams that have the fewest ids, or whose first ids lie farthest apart.
+fn rarest(connection: &Connection, grams: &[String]) -> rusqlite::Result<Vec<String>> {
+    let sql = "SELECT count(*), coalesce(max(rowid) - min(rowid), 0) FROM (SELECT rowid FROM word_index(?1) LIMIT ?2)";
+    let mut statement = connection.prepare_cached(sql)?;
+    let mut ranked = Vec::new();
+    for gram in grams {
+        let (count, span): (u32, u32) =
+            statement.query_row(params![gram, SAMPLED_IDS], |row| row.try_into())?;
+        ranked.push((count, Reverse(span), gram));
+    }
+    ranked.sort_unstable();
+    Ok(ranked.into_iter().take(RAREST_GRAMS).map(|(.., gram)| gram.clone()).collect())
+}
+
+/// Returns the ids of a query's candidates as a JSON array, unless they are more than `most`.
+fn few_candidates(connection: &Connection, query: &str, most: u32) -> rusqlite::Result<Option<String>> {
     let sql = "SELECT count(*), json_group_array(id) FROM (SELECT id FROM word_queue UNION ALL SELECT rowid FROM word_index(?1) LIMIT ?2)";
     let mut statement = connection.prepare_cached(sql)?;
-    let (count, ids): (u32, String) =
-        statement.query_row(params![query, SORTED_MAX + 1], |row| row.try_into())?;
-    Ok((count <= SORTED_MAX).then_some(ids))
+    let (count, ids): (u32, String) = statement.query_row(params![query, most + 1], |row| row.try_into())?;
+    Ok((count <= most).then_some(ids))
 }
 
 /// The characters of a word as the tokenizer keeps them together. Punctuation moves to a private range, where a clash only adds candidates.
@@ -186,14 +218,23 @@ pub fn tokens_of(forum: u32, text: &str) -> String {
     tokens
 }
 
-fn query_of(forum: u32, normalized: &str) -> String {
-    let token = |gram: &[char]| format!("\"{forum}x{}\"", String::from_iter(gram));
-    let (short, long): (BTreeSet<_>, _) =
-        normalized.split_whitespace().map(letters).partition(|word| word.len() < GRAM);
-    let grams: BTreeSet<_> = long.iter().flat_map(|word| word.windows(GRAM)).map(token).collect();
-    // Letters beyond ASCII sort last, and tend to be rarer.
-    let prefixes = short.iter().rev().take(PREFIXES_MAX).map(|word| token(word) + "*");
-    grams.into_iter().chain(prefixes).collect::<Vec<_>>().join(" AND ")
+/// The terms of a search, in the syntax of FTS5.
+struct Terms {
+    grams: Vec<String>,
+    /// These stand for the words that are shorter than a token.
+    prefixes: Vec<String>,
+}
+
+impl Terms {
+    fn of(forum: u32, normalized: &str) -> Self {
+        let token = |gram: &[char]| format!("\"{forum}x{}\"", String::from_iter(gram));
+        let (short, long): (BTreeSet<_>, _) =
+            normalized.split_whitespace().map(letters).partition(|word| word.len() < GRAM);
+        let grams: BTreeSet<_> = long.iter().flat_map(|word| word.windows(GRAM)).map(token).collect();
+        // Letters beyond ASCII sort last, and tend to be rarer.
+        let prefixes = short.iter().rev().take(PREFIXES_MAX).map(|word| token(word) + "*");
+        Self { grams: grams.into_iter().collect(), prefixes: prefixes.collect() }
+    }
 }
 
 #[cfg(test)]
@@ -375,6 +416,30 @@ mod tests {
         write(&mut connection, &[message(1, FORUM, "hub")]);
         assert_eq!(indexed(&mut connection), []);
         assert_eq!(found(&connection, "hub", true), (vec![1], 1));
+    }
+
+    #[test]
+    fn the_rarest_trigrams_narrow_a_search_unless_they_leave_many_candidates() {
+        let dir = tempfile::tempdir().unwrap();
+        let mut connection = connect(dir.path());
+        let text = |id: u32| match id {
+            7 => "teapot cake order1042",
+            8 => "1042",
+            11 => "042",
+            9 => "her104 9042",
+            _ if id.is_multiple_of(2) => "teapot order",
+            _ => "cake order",
+        };
+        let all: Vec<_> = (1..=LONG_FORUM_MESSAGES).map(|id| message(id, FORUM, text(id))).collect();
+        write(&mut connection, &all);
+        assert_eq!(indexed(&mut connection), [(FORUM, LONG_FORUM_MESSAGES)]);
+
+        let grams = Terms::of(FORUM, "order1042").grams;
+        let rare = rarest(&connection, &grams).unwrap();
+        assert_eq!(rare, [r#""178xer1""#, r#""178xr10""#, r#""178x104""#]);
+        assert_eq!(found(&connection, "order1042", true), (vec![7], 2), "message 9 has these three too");
+        // The rarest three are all in the first word, which half of the messages have.
+        assert_eq!(found(&connection, "teapot order", true).0.len(), LONG_FORUM_MESSAGES as usize / 2);
     }
 
     /// Indexes all forums as release 0.4.0 does, which also stores a token for the author's name.
