@@ -17,6 +17,7 @@ mod log_size;
 mod lone_hub;
 mod mail;
 mod memory;
+mod newest_page;
 mod pictures;
 mod private_search;
 mod published_files;

@@ -71,6 +71,14 @@ impl Authors {
         forums
     }
 
+    /// Returns the id above which a forum may have something of a user, or `None` if it has nothing.
+    pub fn in_forum(&self, user: u32, forum: ForumId) -> Option<u32> {
+        if self.unindexed.get(&forum.get()).is_some_and(|why| user < why.next_user()) {
+            return Some(0);
+        }
+        self.by_user.get(&(user, forum.get())).map(|first| first.saturating_sub(1))
+    }
+
     /// The forums that are older than the index and have not been read for it yet, ascending from behind `after`.
     pub fn backlog(&self, after: Option<ForumId>) -> impl Iterator<Item = ForumId> {
         let later = self.unindexed.iter_from(after.map_or(0, ForumId::get).saturating_add(1));

@@ -5,6 +5,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::IpAddr,
+    sync::Arc,
 };
 
 use loop_atomjump::{People, name_with_mark};
@@ -18,7 +19,7 @@ use tokio::time::Instant;
 use super::{parts::Calls, screen::ROWS_WITHIN};
 use crate::{
     access::Grant,
-    describe::{Describer, names_people, people_of},
+    describe::{Describer, names_people},
     windows::HubView,
 };
 
@@ -61,6 +62,41 @@ impl Calls {
         })
     }
 
+    /// Returns the people whom these rows of a window can name, or `None` if that takes more messages than the window has.
+    pub(super) fn people_in_window(
+        &self,
+        forum: Option<ForumKey>,
+        rows: &[&v1::MessageStored],
+        view: &HubView<'_>,
+    ) -> Option<Arc<People>> {
+        if !rows.iter().any(|row| names_people(row)) {
+            return Some(Arc::default());
+        }
+        let has_recent_authors = view.has_recent_authors();
+        if !has_recent_authors && rows.iter().any(|row| row.text.contains('@')) {
+            return None;
+        }
+
+        let people = view.people();
+        let has_public_name = |user| people.names_of(user).any(|(reader, _)| reader.is_none());
+        let suffice = self.log.read(|state| {
+            let describer = Describer::new(state, forum, &people);
+            let needs_older_rows = |row: &&v1::MessageStored| {
+                let Some((user, forum_id)) = row.whisper_to_id.zip(ForumId::new(row.forum_id)) else {
+                    return false;
+                };
+                // Older messages can add nothing about a recipient who has a public name here, or has never written in the forum.
+                if has_public_name(user) || state.authors().in_forum(user, forum_id).is_none() {
+                    return false;
+                }
+                // A private name counts only if none of the recent messages has a public one.
+                !has_recent_authors || describer.unnamed_recipient(row).is_some()
+            };
+            !rows.iter().any(needs_older_rows)
+        });
+        suffice.then_some(people)
+    }
+
     /// Looks up the people whom these rows can name.
     pub(crate) async fn people_for(
         &self,
@@ -71,7 +107,7 @@ impl Calls {
             return Ok(People::default());
         }
         let forum = self.forum_at(origin);
-        let recent = |view: &HubView<'_>| Ok(people_of(view.window));
+        let recent = |view: &HubView<'_>| Ok(People::clone(&view.people()));
         let mut people = self.windows.read(forum, origin.deadline, recent).await?;
         people.learn(rows);
         if let Some(forum) = forum {
@@ -94,8 +130,7 @@ impl Calls {
         });
         let until = origin.deadline.min(Instant::now() + ROWS_WITHIN);
         for user in unnamed {
-            let written = self.log.read(|state| state.authors().forums_of(user));
-            let Some((_, after)) = written.into_iter().find(|(other, _)| *other == forum) else { continue };
+            let Some(after) = self.log.read(|state| state.authors().in_forum(user, forum)) else { continue };
             let mut walk = self.walk(Grant::of_hub(forum), after).for_client(origin.client, until);
             let Ok(page) = walk.next().await else { return };
             let page = page.unwrap_or_default();

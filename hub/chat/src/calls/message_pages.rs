@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 use super::{descriptions::Origin, parts::Calls, programs::Place};
 use crate::{
-    describe::{Describer, names_people},
+    describe::Describer,
     windows::{HubView, JoinedPage},
 };
 
@@ -87,8 +87,10 @@ impl Calls {
         let Some(forum) = listing.forum else {
             return Ok(v1::MessagePage { cursor: listing.cursor, ..Default::default() });
         };
-        let newest = |viewer: Viewer<'_>, window: &ForumWindow, _: &HubView<'_>| {
-            self.newest_page(asker, &newest_rows(&viewer, window, limit)?, limit)
+        let newest = |viewer: Viewer<'_>, window: &ForumWindow, view: &HubView<'_>| {
+            let rows = newest_rows(&viewer, window, limit)?;
+            let people = self.people_in_window(asker.forum_key(), &rows, view)?;
+            Some(self.page_of(asker, &rows, (Span::Newest, limit), &people))
         };
         let cached = match span {
             Span::Newest => self.in_window(&listing, limit, deadline, newest).await?,
@@ -119,7 +121,7 @@ impl Calls {
         Ok(entered.await?.ok_or(ForumError::ShutOut)?.found)
     }
 
-    /// Like [`Self::newest_page`], but as JSON.
+    /// Makes the newest page straight from the window's rows. Returns `None` if it needs older ones.
     fn newest_json(
         &self,
         listing: &Listing,
@@ -129,19 +131,22 @@ impl Calls {
         view: &HubView<'_>,
     ) -> Option<Bytes> {
         let place = view.list?;
-        let join = |describer: &Describer<'_>| {
+        let forum = listing.asker.forum_key();
+        let join = || {
             let rows = newest_rows(viewer, window, limit)?;
+            let people = self.people_in_window(forum, &rows, view)?;
             let (rows, frame) = frame_of(&rows, (Span::Newest, limit));
             let bytes = rows.iter().map(|row| row.text.len() + FIELDS_BYTES).sum();
             let empty =
                 JoinedPage { json: Vec::with_capacity(bytes), limit, older: frame.older, authors: None };
-            place.join_page(empty, rows, describer, lists_no_whisper(window, limit))
+            let is_alike_for_all = lists_no_whisper(window, limit);
+            Some(self.log.read(|state| {
+                place.join_page(empty, rows, &Describer::new(state, forum, &people), is_alike_for_all)
+            }))
         };
-        let people = People::default();
-        let page = self.log.read(|state| {
-            let describer = Describer::new(state, listing.asker.forum_key(), &people);
-            place.kept_page(limit, &describer).or_else(|| join(&describer))
-        })?;
+        let nobody = People::default();
+        let kept = self.log.read(|state| place.kept_page(limit, &Describer::new(state, forum, &nobody)));
+        let page = kept.or_else(join)?;
 
         let frame = v1::MessagePage {
             cursor: listing.cursor.clone(),
@@ -151,19 +156,6 @@ impl Calls {
         let frame = json_of(&frame);
         let rest = frame.strip_prefix(PAGE_START).expect("the messages are a page's first field");
         Some([PAGE_START, &page.json, rest].concat().into())
-    }
-
-    /// Makes the usual page straight from the window's rows. Returns `None` if it needs the people whom its messages name.
-    fn newest_page(
-        &self,
-        asker: &Asker,
-        rows: &[&v1::MessageStored],
-        limit: usize,
-    ) -> Option<v1::MessagePage> {
-        if rows.iter().any(|row| names_people(row)) {
-            return None;
-        }
-        Some(self.page_of(asker, rows, (Span::Newest, limit), &People::default()))
     }
 
     async fn any_page(

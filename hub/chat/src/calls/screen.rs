@@ -16,7 +16,6 @@ use tokio::time::Instant;
 use super::{parts::Calls, refused::not_agreed};
 use crate::{
     access::Original,
-    describe::people_of,
     screening::{FORUM_NAME_BYTES_MAX, Hold, Screening, Verdict},
 };
 
@@ -85,7 +84,7 @@ impl Calls {
         let forum = post.text.contains('@').then(|| self.target_of(write)).flatten();
         let Some(forum) = forum.filter(|forum| !self.placement.is_deserted(*forum)) else { return };
         let mentioned = self.windows.read(Some(forum), deadline.min(Instant::now() + ROWS_WITHIN), |view| {
-            Ok(people_of(view.window).mentioned_in(&post.text).map(|person| person.id).collect::<Vec<_>>())
+            Ok(view.people().mentioned_in(&post.text).map(|person| person.id).collect::<Vec<_>>())
         });
         sender.addressed.extend(Box::pin(mentioned).await.unwrap_or_default().into_iter().take(MENTIONS_MAX));
     }

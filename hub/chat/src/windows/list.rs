@@ -7,7 +7,7 @@ use std::sync::{
 };
 
 use bytes::Bytes;
-use loop_atomjump::{Changed, KeptChange, KeptList, ListForm, Shown};
+use loop_atomjump::{Changed, KeptChange, KeptList, ListForm, People, Shown};
 use loop_proto::v1;
 use parking_lot::Mutex;
 
@@ -20,6 +20,8 @@ pub struct ListPlace {
     list: Mutex<Option<KeptList>>,
     change: Mutex<Option<KeptChange>>,
     page: Mutex<Option<Arc<JoinedPage>>>,
+    /// These are the window's authors, with the bytes that they take.
+    people: Mutex<Option<(Arc<People>, usize)>>,
     /// Unlike the lists, this outlasts changes of other messages.
     json: Mutex<MessageJson>,
     /// One of them came since somebody last asked.
@@ -61,24 +63,21 @@ impl ListPlace {
         page.filter(|page| page.serves(limit, describer))
     }
 
-    /// Joins the JSON of these messages of the window into an empty page. Returns `None` if one of them may mention somebody.
+    /// Joins the JSON of these messages of the window into an empty page.
     ///
-    /// The page is kept if it `is_alike_for_all` readers.
+    /// The page is kept if it `is_alike_for_all` readers, and the JSON of each of its messages is kept.
     pub(crate) fn join_page(
         &self,
         mut page: JoinedPage,
         rows: &[&v1::MessageStored],
         describer: &Describer<'_>,
         is_alike_for_all: bool,
-    ) -> Option<Arc<JoinedPage>> {
+    ) -> Arc<JoinedPage> {
         let mut json = self.json.lock();
         let bytes_before = json.bytes();
-        let is_written = json.write(rows, describer, &mut page.json);
+        json.write(rows, describer, &mut page.json);
         if json.bytes() > bytes_before {
             self.note_growth();
-        }
-        if !is_written {
-            return None;
         }
         page.authors = if is_alike_for_all { json.authors_of(rows) } else { None };
         drop(json);
@@ -90,7 +89,19 @@ impl ListPlace {
             *kept = Some(page.clone());
             self.note_growth();
         }
-        Some(page)
+        page
+    }
+
+    /// Returns the window's people. `learn` is called once after each change of the window.
+    pub(super) fn people(&self, learn: impl FnOnce() -> People) -> Arc<People> {
+        let mut kept = self.people.lock();
+        let (people, _) = kept.get_or_insert_with(|| {
+            let people = learn();
+            let bytes = people.bytes();
+            self.note_growth();
+            (Arc::new(people), bytes)
+        });
+        people.clone()
     }
 
     /// Drops the JSON of a message that has changed or is gone.
@@ -103,6 +114,7 @@ impl ListPlace {
         *self.list.lock() = None;
         *self.change.lock() = None;
         *self.page.lock() = None;
+        *self.people.lock() = None;
     }
 
     /// There is nothing any more.
@@ -126,7 +138,8 @@ impl ListPlace {
         let list = self.list.lock().as_ref().map_or(0, KeptList::bytes);
         let change = self.change.lock().as_ref().map_or(0, KeptChange::bytes);
         let page = self.page.lock().as_ref().map_or(0, |page| page.bytes());
-        list + change + page + self.json.lock().bytes()
+        let people = self.people.lock().as_ref().map_or(0, |(_, bytes)| *bytes);
+        list + change + page + people + self.json.lock().bytes()
     }
 }
 

@@ -1,7 +1,7 @@
 //! Keeps the JSON of a window's messages, from which the API's newest page is joined.
 //!
 //! Each request looks up what the authors are to the forum's site, so only a new version of a message has to remove its JSON. A page
-//! without private messages is the same for all readers, and is also kept whole, until the window changes.
+//! without private messages, mentions and images is also kept whole, until the window changes.
 
 use std::collections::BTreeMap;
 
@@ -66,13 +66,8 @@ impl MessageJson {
             .collect()
     }
 
-    /// Appends these messages to `out`, with commas between them. Returns `false` if one of them may mention somebody, or has a recipient.
-    pub fn write(
-        &mut self,
-        rows: &[&v1::MessageStored],
-        describer: &Describer<'_>,
-        out: &mut Vec<u8>,
-    ) -> bool {
+    /// Appends these messages to `out`, with commas between them.
+    pub fn write(&mut self, rows: &[&v1::MessageStored], describer: &Describer<'_>, out: &mut Vec<u8>) {
         let keeps = std::mem::replace(&mut self.was_listed, true);
         for (at, row) in rows.iter().enumerate() {
             if at > 0 {
@@ -83,18 +78,15 @@ impl MessageJson {
                 out.extend_from_slice(&entry.json);
                 continue;
             }
-            if names_people(row) {
-                return false;
-            }
 
             self.forget(row.id);
             let start = out.len();
             serde_json::to_writer(&mut *out, &describer.message(row)).expect("it has only plain values");
-            if keeps && standing.allows_keeping_json_of(row) {
+            // Any later message can change whom a mention or a recipient's id stands for.
+            if keeps && !names_people(row) && standing.allows_keeping_json_of(row) {
                 self.keep(row.id, Entry { json: out[start..].into(), standing });
             }
         }
-        true
     }
 
     fn keep(&mut self, id: u32, entry: Entry) {
@@ -135,11 +127,12 @@ mod tests {
         }
     }
 
-    fn written(json: &mut MessageJson, state: &HubState, rows: &[v1::MessageStored]) -> Option<String> {
+    fn written(json: &mut MessageJson, state: &HubState, rows: &[v1::MessageStored]) -> String {
         let people = People::default();
         let describer = Describer::in_scope(state, Some(SITE), &people);
         let mut out = Vec::new();
-        json.write(&Vec::from_iter(rows), &describer, &mut out).then(|| String::from_utf8(out).unwrap())
+        json.write(&Vec::from_iter(rows), &describer, &mut out);
+        String::from_utf8(out).unwrap()
     }
 
     #[test]
@@ -148,10 +141,10 @@ mod tests {
         let rows = [row(3, 414, "Ann", "tea"), row(2, 40, "Ben", "cake"), row(1, 40, "Anon 12", "milk")];
         let mut json = MessageJson::default();
         let mut expect = |site: &TestSite, part: &str| {
-            let anew = written(&mut MessageJson::default(), &site.state(), &rows).unwrap();
+            let anew = written(&mut MessageJson::default(), &site.state(), &rows);
             assert!(anew.contains(part), "{anew}");
             for _ in 0..3 {
-                assert_eq!(written(&mut json, &site.state(), &rows).as_ref(), Some(&anew));
+                assert_eq!(written(&mut json, &site.state(), &rows), anew);
             }
             assert!(json.bytes() > 0);
         };
@@ -201,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn json_is_kept_from_the_second_list_on_within_a_limit_and_never_with_an_image() {
+    fn json_is_kept_from_the_second_list_on_within_a_limit_and_never_with_an_image_or_a_mention() {
         let state = TestSite::new(false).state();
         let mut json = MessageJson::default();
         let rows = Vec::from_iter((1..=300).map(|id| row(id, 9, "Ann", "tea")));
@@ -213,8 +206,7 @@ mod tests {
         assert_eq!(json.bytes(), 0);
 
         let image = row(1, 9, "Ann", "http://example.org/images/im/upl9-12345678.jpg");
-        assert!(written(&mut json, &state, &[image]).is_some());
+        written(&mut json, &state, &[image, row(2, 9, "Ann", "hello @Ben")]);
         assert_eq!(json.bytes(), 0);
-        assert_eq!(written(&mut json, &state, &[row(2, 9, "Ann", "hello @Ben")]), None);
     }
 }

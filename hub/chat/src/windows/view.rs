@@ -4,12 +4,16 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use loop_atomjump::{
-    Changed, ForumWindow, KeptChange, KeptList, ListForm, ReadView, Row, Shown, Viewer,
+    Changed, ForumWindow, KeptChange, KeptList, ListForm, People, ReadView, Row, Shown, Viewer,
     find::{Search, Sought},
 };
 use loop_proto::{ids::PeerId, v1};
 
-use super::list::ListPlace;
+use super::{
+    list::ListPlace,
+    need::{LOADED_MESSAGES, Need},
+};
+use crate::describe::people_of;
 
 /// Place of a message in its forum.
 pub type Position = (u64, u32);
@@ -99,6 +103,17 @@ impl HubView<'_> {
         if let Some(list) = self.list.filter(|_| window.bytes() > bytes_before) {
             list.note_growth();
         }
+    }
+
+    /// Returns the authors of the window's messages.
+    pub(crate) fn people(&self) -> Arc<People> {
+        let learn = || people_of(self.window);
+        self.list.map_or_else(|| Arc::new(learn()), |place| place.people(learn))
+    }
+
+    /// Returns whether the window has all messages whose authors a text can mention.
+    pub(crate) fn has_recent_authors(&self) -> bool {
+        self.window.is_none_or(|window| !Need::of(LOADED_MESSAGES).exceeds(window))
     }
 
     /// Where something is kept that was made of the newest `limit` messages; nowhere, unless everybody is shown the same of them.

@@ -50,6 +50,14 @@ impl People {
         names.map(|((_, reader), author)| (*reader, author))
     }
 
+    /// Returns about how much memory they take.
+    pub fn bytes(&self) -> usize {
+        // Maps and vectors are half full at worst.
+        let of_author = |author: &v1::MessageAuthor| 2 * size_of_val(author) + author.name.len();
+        let handles = self.handles.iter().map(|(handle, author)| handle.len() + of_author(author));
+        handles.chain(self.names.values().map(of_author)).sum()
+    }
+
     pub(crate) fn add(&mut self, handle: String, author: impl FnOnce() -> v1::MessageAuthor) {
         fn order(handle: &str) -> (Reverse<usize>, &str) {
             (Reverse(handle.len()), handle)
