@@ -21,8 +21,10 @@ use super::{
 /// The bounds count so many bytes for a session besides its data. That decides evictions, so it must not change.
 const COUNTED_OVERHEAD_BYTES: u64 = 320;
 /// A session takes about so many bytes of memory besides its data, with its entries in the indexes.
-const MEMORY_OVERHEAD_BYTES: u64 = 150;
+const MEMORY_OVERHEAD_BYTES: u64 = 130;
 const PREFIX_BYTES: usize = 6;
+/// This holds the record of a guest whose name has about 15 bytes.
+const INLINE_BYTES_MAX: usize = 38;
 
 /// This is the beginning of a key, and the part of the map that holds it. Hints are ordered by the beginnings of their keys.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -38,22 +40,47 @@ impl Hint {
     }
 }
 
+/// An encoded record. A short one lies in the table itself, because a pointer and its allocation would take half as much again.
+#[derive(Clone, PartialEq)]
+enum Encoded {
+    Inline { len: u8, bytes: [u8; INLINE_BYTES_MAX] },
+    Boxed(Box<[u8]>),
+}
+
+impl Encoded {
+    fn new(record: Vec<u8>) -> Self {
+        if record.len() > INLINE_BYTES_MAX {
+            return Self::Boxed(record.into());
+        }
+        let mut bytes = [0; INLINE_BYTES_MAX];
+        bytes[..record.len()].copy_from_slice(&record);
+        Self::Inline { len: record.len() as u8, bytes }
+    }
+
+    fn as_slice(&self) -> &[u8] {
+        match self {
+            Self::Inline { len, bytes } => &bytes[..usize::from(*len)],
+            Self::Boxed(bytes) => bytes,
+        }
+    }
+}
+
 /// A session as the table holds it.
 #[derive(Clone, PartialEq)]
 struct Packed {
     stored_at: HubTime,
     /// The encoded record lacks its id, which is the key.
-    record: Box<[u8]>,
+    record: Encoded,
 }
 
 impl Packed {
     fn new(session: Session) -> Self {
         let record = v1::SessionRecord { id: String::new(), ..Arc::unwrap_or_clone(session.record) };
-        Self { stored_at: session.stored_at, record: record.encode_to_vec().into() }
+        Self { stored_at: session.stored_at, record: Encoded::new(record.encode_to_vec()) }
     }
 
     fn without_id(&self) -> v1::SessionRecord {
-        v1::SessionRecord::decode(&*self.record).expect("the table has encoded it")
+        v1::SessionRecord::decode(self.record.as_slice()).expect("the table has encoded it")
     }
 
     fn unpack(&self, key: &SessionKey) -> Session {
@@ -298,6 +325,22 @@ mod tests {
         sessions.forget(3);
         assert_eq!((sessions.len(), sessions.bytes()), (0, 0));
         sessions.check().unwrap();
+    }
+
+    #[test]
+    fn a_record_comes_back_whole_whatever_its_length_and_a_guests_takes_no_allocation() {
+        let id = SessionKey::parse("abc").unwrap();
+        for length in 0..2 * INLINE_BYTES_MAX {
+            let stored = session(&id, 414, &"n".repeat(length), 7);
+            assert!(Packed::new(stored.clone()).unpack(&id) == stored, "{length}");
+        }
+
+        let in_2027 = HubTime(1_800_000_000_000);
+        let begun = sessions::new(&id, 1_000_000, 20_000_000, in_2027);
+        let record = v1::SessionRecord { name: "Annabelle Smith".to_owned(), ..Arc::unwrap_or_clone(begun) };
+        let guest = Packed::new(Session { record: Arc::new(record), stored_at: in_2027 });
+        assert!(matches!(guest.record, Encoded::Inline { .. }));
+        assert_eq!(size_of::<(SessionKey, Packed)>(), 80);
     }
 
     /// Hubs of all versions must evict the same sessions. There are more keys than parts, so many share a hint, an age and a user.
