@@ -20,7 +20,8 @@ use super::{
 
 /// The bounds count so many bytes for a session besides its data. That decides evictions, so it must not change.
 const COUNTED_OVERHEAD_BYTES: u64 = 320;
-/// A session takes about so many bytes of memory besides its data, with its entries in the indexes.
+/// A guest's session takes about so many bytes of memory besides its data, with its entries in the indexes. A record that is too long
+/// to be stored inline takes some dozens more.
 const MEMORY_OVERHEAD_BYTES: u64 = 130;
 const PREFIX_BYTES: usize = 6;
 /// This holds the record of a guest whose name has about 15 bytes.
@@ -40,7 +41,7 @@ impl Hint {
     }
 }
 
-/// An encoded record. A short one lies in the table itself, because a pointer and its allocation would take half as much again.
+/// This holds a session's record in protobuf. A short record lies in the table itself, which saves a pointer and an allocation.
 #[derive(Clone, PartialEq)]
 enum Encoded {
     Inline { len: u8, bytes: [u8; INLINE_BYTES_MAX] },
