@@ -180,7 +180,7 @@ async fn one_peer_that_can_read_nothing_brings_everything_back() -> Result<()> {
         "Annabel",
         "lobby",
         "127.1.",
-        "JFIF",
+        "JFIF\0",
         &desk,
         &owner.email(),
         token.trim(),

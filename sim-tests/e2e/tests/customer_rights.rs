@@ -52,24 +52,25 @@ async fn the_team_exports_and_erases_each_kind_of_customer_in_its_own_site() -> 
     // Two of them have written in another site too, under another name.
     let mut roaming = shop.guest("Rob", 3)?;
     let mut member = Person::with_account(&hub.url, "Meg", 4).await?;
-    for (person, name) in [(&mut roaming, "Roaming4b1c"), (&mut member, "Meg")] {
+    for (person, name) in [(&mut roaming, "Roamingwalnut"), (&mut member, "Meg")] {
         person.write(&elsewhere, &format!("kept by {}", person.name)).await?;
         name.clone_into(&mut person.name);
     }
-    let signed_on =
-        shop.sign_on(&shop.guest("Signed0d5a", 5)?, json!({"sub": "sub-0d5a", "name": "Signed0d5a"})).await?;
+    let signed_on = shop
+        .sign_on(&shop.guest("Signedmedlar", 5)?, json!({"sub": "sub-medlar", "name": "Signedmedlar"}))
+        .await?;
     let mut customers = Vec::new();
-    for person in [shop.guest("Guest8e27", 2)?, roaming, member, signed_on] {
+    for person in [shop.guest("Guestquince", 2)?, roaming, member, signed_on] {
         customers.push(Customer::arrive(&shop, person).await?);
     }
-    shop.leave_address(&customers[0].person, json!({"email": "hidden-8e27@home.example"})).await?;
-    shop.leave_address(&customers[1].person, json!({"email": "shown-4b1c@home.example", "show": true}))
+    shop.leave_address(&customers[0].person, json!({"email": "hidden-quince@home.example"})).await?;
+    shop.leave_address(&customers[1].person, json!({"email": "shown-walnut@home.example", "show": true}))
         .await?;
     let bystander = Customer::arrive(&shop, shop.guest("Bystander", 6)?).await?;
     let folder = tempfile::tempdir()?;
     let before = back_up(hub, folder.path(), "before").await?;
 
-    let found = hub.done("erase user Hidden-8e27@home.example --dry-run").await?;
+    let found = hub.done("erase user Hidden-quince@home.example --dry-run").await?;
     assert_eq!(
         json!([found["user_id"], found["messages"]]),
         json!([customers[0].conversation["user_id"], 3])
@@ -80,8 +81,8 @@ async fn the_team_exports_and_erases_each_kind_of_customer_in_its_own_site() -> 
         let id = json!({"id": conversation["id"]});
         let export = owner.act(site, "", json!({"export_customer": id})).await?.to_string();
         assert!(export.contains(&format!("Dear {}", person.name)) && export.contains(document), "{export}");
-        assert_eq!(export.contains("shown-4b1c@"), person.name == "Roaming4b1c", "{export}");
-        for withheld in ["About", "kept by", "Bystander", "hidden-8e27"] {
+        assert_eq!(export.contains("shown-walnut@"), person.name == "Roamingwalnut", "{export}");
+        for withheld in ["About", "kept by", "Bystander", "hidden-quince"] {
             assert!(!export.contains(withheld), "{withheld}: {export}");
         }
         assert_eq!(owner.ask(&other_desk, "", &json!({"erase_customer": id})).await?.status, 404);
@@ -96,7 +97,7 @@ async fn the_team_exports_and_erases_each_kind_of_customer_in_its_own_site() -> 
     hub.done("erase wait").await?;
 
     let check = async |hub: &Installation| {
-        assert_nowhere(hub, &["8e27", "4b1c", "0d5a", "Meg asks", "Dear Meg", "About Meg"]);
+        assert_nowhere(hub, &["quince", "walnut", "medlar", "Meg asks", "Dear Meg", "About Meg"]);
         let left = conversations(&owner.at(&hub.url), site).await?;
         assert_eq!(json!([left[0]["name"], left[1]]), json!(["Bystander", null]));
         assert!(fetch(&hub.url, &bystander.document).await?.is_some());
@@ -116,7 +117,7 @@ async fn the_team_exports_and_erases_each_kind_of_customer_in_its_own_site() -> 
     let status = customers[1].person.at(&new.url).act("", &shop.forum, json!({"status": {}})).await?;
     assert_eq!(status["status"]["mail"]["email"], "");
     assert_eq!(conversations(&owner.at(&new.url), site).await?.as_array().map(Vec::len), Some(1));
-    assert_nowhere(&new, &["8e27", "4b1c", "0d5a", "About Meg"]);
+    assert_nowhere(&new, &["quince", "walnut", "medlar", "About Meg"]);
 
     // A customer who comes back keeps what they leave from then on, also in a backup.
     let returned = &customers[1].person;
@@ -136,7 +137,7 @@ async fn the_team_exports_and_erases_each_kind_of_customer_in_its_own_site() -> 
 async fn conversations_are_downloaded_whole_and_go_with_their_customer_or_desk() -> Result<()> {
     let hub = Installation::standalone().await?;
     let owner = Person::with_account(&hub.url, "Olga", 1).await?;
-    let ann = Person::new(&hub.url, "Ann3f60", 2)?;
+    let ann = Person::new(&hub.url, "Annsorrel", 2)?;
     let ben = Person::new(&hub.url, "Ben", 3)?;
 
     // In a public chat, conversations share a forum.
@@ -164,7 +165,7 @@ async fn conversations_are_downloaded_whole_and_go_with_their_customer_or_desk()
     };
     assert_eq!(
         exported(&blog, json!({"download_conversation": id})).await?,
-        ["Ann3f60 asks", "Dear Ann3f60"]
+        ["Annsorrel asks", "Dear Annsorrel"]
     );
     assert_eq!(exported(&blog, json!({"export_customer": id})).await?.len(), 3);
     owner.act(&blog, "", json!({"erase_customer": id})).await?;
@@ -173,12 +174,12 @@ async fn conversations_are_downloaded_whole_and_go_with_their_customer_or_desk()
     let desk = create_desk(&owner).await?;
     let mona = Person::with_account(&hub.url, "Mona", 4).await?;
     owner.invite(&desk, &mona).await?;
-    ben.write(&format!("{desk}/chat"), "question-c4e9").await?;
+    ben.write(&format!("{desk}/chat"), "question-yarrow").await?;
     let conversation = conversations(&owner, &desk).await?[0].take();
     for number in 0..30 {
         mona.call(
             "POST messages",
-            json!({"forum": conversation["forum"], "text": format!("answer-c4e9 {number}")}),
+            json!({"forum": conversation["forum"], "text": format!("answer-yarrow {number}")}),
         )
         .await?;
     }
@@ -191,12 +192,12 @@ async fn conversations_are_downloaded_whole_and_go_with_their_customer_or_desk()
         31
     );
 
-    Person::new(&hub.url, "Zed-c4e9", 5)?.write(&format!("{desk}/chat"), "Hello").await?;
+    Person::new(&hub.url, "Zed-yarrow", 5)?.write(&format!("{desk}/chat"), "Hello").await?;
     let undecided = hub.hubctl(&format!("site remove {desk} --yes")).await?;
     assert!(undecided.code != Some(0) && undecided.err.contains("--conversations"), "{undecided:?}");
     hub.done(&format!("site remove {desk} --conversations erase --yes")).await?;
     hub.done("erase wait").await?;
-    assert_nowhere(&hub, &["3f60", "c4e9"]);
+    assert_nowhere(&hub, &["sorrel", "yarrow"]);
     assert_eq!(texts(&ben, &chat).await?.len(), 3);
     Ok(())
 }
@@ -205,7 +206,7 @@ async fn conversations_are_downloaded_whole_and_go_with_their_customer_or_desk()
 async fn a_backup_from_before_a_login_does_not_bring_an_erased_customer_back() -> Result<()> {
     let shop = Shop::open().await?;
     let at_home = Person::with_account(&shop.hub.url, "Ann", 2).await?;
-    let mut guest = shop.guest("Guest71aa", 3)?;
+    let mut guest = shop.guest("Guest", 3)?;
     let conversation = shop.ask(&guest, "Hello").await?;
     let folder = tempfile::tempdir()?;
     let as_guest = back_up(&shop.hub, folder.path(), "guest").await?;

@@ -26,6 +26,9 @@ const ERASED: [&str; 6] =
 
 /// The files under a folder that have these bytes. No erasure reaches the daily backups, which a hub makes if a test is slow.
 pub fn files_with(folder: &Path, needle: &[u8]) -> Vec<PathBuf> {
+    let is_short_hex = needle.len() < 12 && needle.iter().all(u8::is_ascii_hexdigit);
+    assert!(!is_short_hex, "a secret or a hash could contain {} by chance", needle.escape_ascii());
+
     let paths = fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path());
     let search = |path: PathBuf| match fs::read(&path) {
         Ok(bytes) => memchr::memmem::find(&bytes, needle).map(|_| path).into_iter().collect(),

@@ -10,7 +10,7 @@ use crate::{
     erasure::files_with,
 };
 
-const NOTE: &str = "Lane note-5e1f";
+const NOTE: &str = "Lane note-quince";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_note_reaches_the_team_and_never_the_customer() -> Result<()> {
@@ -41,7 +41,7 @@ async fn a_note_reaches_the_team_and_never_the_customer() -> Result<()> {
     mona.say(own, NOTE, &[&as_form[..], &[("typing", "on")]].concat()).await?;
     mona.say(own, &format!("{NOTE} by form"), &[&as_form[..], &[("msg_id", "2")]].concat()).await?;
     assert_eq!(conversations(owner, site).await?[0]["answered"], false);
-    let found = owner.act(site, "", json!({"search_conversations": {"q": "note-5e1f"}})).await?;
+    let found = owner.act(site, "", json!({"search_conversations": {"q": "note-quince"}})).await?;
     assert_eq!(found["conversations"][0]["id"], conversation["id"]);
 
     // An answer that quotes it is the first thing that she and a bot hear.
@@ -56,12 +56,12 @@ async fn a_note_reaches_the_team_and_never_the_customer() -> Result<()> {
     };
     assert_eq!(heard["message"]["text"], "It left on Monday");
     assert_eq!(bots.next(&["added", "changed"]).await?["message"]["text"], "It left on Monday");
-    assert!(!sink.mail_with("ann@home.example", "It left on Monday").await.contains("5e1f"));
+    assert!(!sink.mail_with("ann@home.example", "It left on Monday").await.contains("quince"));
 
     let id = id.as_u64().context("no id")?;
     assert!(all_told(owner, own, id).await?.contains(&format!("{NOTE} by form")));
     for name in [forum, own] {
-        assert!(!all_told(&ann, name, id).await?.contains("5e1f"));
+        assert!(!all_told(&ann, name, id).await?.contains("quince"));
     }
     assert_eq!(ann.call(&format!("GET counts?forum={forum}"), "").await?["counts"][0]["count"], 2);
     for line in
@@ -69,7 +69,7 @@ async fn a_note_reaches_the_team_and_never_the_customer() -> Result<()> {
     {
         assert_eq!(ann.api(&line, "").await?.status, 404, "{line}");
     }
-    assert!(!ann.act("", "", json!({"export_data": {}})).await?.to_string().contains("5e1f"));
+    assert!(!ann.act("", "", json!({"export_data": {}})).await?.to_string().contains("quince"));
 
     // The team gets notes in a copy only if it asks for them.
     let has_note =
@@ -83,7 +83,7 @@ async fn a_note_reaches_the_team_and_never_the_customer() -> Result<()> {
     let out = folder.path().join("out");
     hub.done(&format!("move-out {} --with-private", out.display())).await?;
     assert!(!files_with(&out, b"It left on Monday").is_empty());
-    assert!(files_with(&out, b"5e1f").is_empty());
+    assert!(files_with(&out, b"quince").is_empty());
 
     // She cannot pass her own words off as a note.
     ann.say(forum, "forged", &[("whisper_to", "0.0.0.2"), ("whisper_site", "0.0.0.2")]).await?;

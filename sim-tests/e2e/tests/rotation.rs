@@ -231,13 +231,19 @@ async fn lock_out(hubs: &[&Installation], desk: &mut Desk) -> Result<(Key, Loot,
     let hub = hubs[0];
     let old_programs = std::env::var_os("OLD_PROGRAMS").map(PathBuf::from);
     let awake = hub.add_peer("--owner ann", "--name awake", old_programs.clone()).await?;
-    let mut asleep = hub.add_peer("--owner bob", "--name asleep", old_programs).await?;
     let loot = Loot::take(hub, desk).await?;
     for forum in hub.done("forums").await?["forums"].as_array().context("no forums")? {
         hub.done(&format!("forum replicas f{} 4", forum["forum"])).await?;
     }
-    eventually("the volunteers have the conversation", PATIENCE, || async {
+    eventually("the first volunteer has the conversation", PATIENCE, || async {
         ensure!(decrypt_folder(&awake, &loot.backup)?.1.contains(EARLIER));
+        Ok(())
+    })
+    .await;
+
+    // Three anchors leave room for one more copy, which this volunteer could get if it joined earlier.
+    let mut asleep = hub.add_peer("--owner bob", "--name asleep", old_programs).await?;
+    eventually("the second volunteer has the archive", PATIENCE, || async {
         ensure!(loot.recovery_key.reveals(&asleep, &desk.owner.email()).await?);
         Ok(())
     })
