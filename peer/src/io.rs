@@ -2,15 +2,7 @@
 //!
 //! The only place where the real ones are named, so that a simulation can hand in its own.
 
-use std::{
-    collections::BTreeSet,
-    io,
-    path::Path,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
-};
+use std::{collections::BTreeSet, io, path::Path, sync::Arc};
 
 use futures::future::BoxFuture;
 use loop_net::{
@@ -50,39 +42,27 @@ impl Blocking {
         }
     }
 
-    /// The same for work on a copy, on a thread that leaves the processor to everybody else if the copy is long: people
-    /// write and read in the forums of this machine meanwhile. It may then stand still for seconds, and with it whoever
-    /// waits for a lock it holds: `job` holds none for long that a connection needs.
+    /// Runs `job` on a copy of so many `bytes`. A long one gets a thread of low priority, so that visitors come first.
+    ///
+    /// On a busy machine such a thread stands still for seconds. So `job` must not hold a lock for long that a connection needs. Nor
+    /// must it keep a read transaction open, because SQLite's write-ahead log grows with every post until that ends.
     pub async fn run_aside<T: Send + 'static>(
         self,
-        job: impl FnOnce(&Aside) -> T + Send + 'static,
+        bytes: u64,
+        job: impl FnOnce() -> T + Send + 'static,
     ) -> Option<T> {
-        if self == Self::Inline {
-            return Some(job(&Aside::default()));
+        if self == Self::Inline || bytes <= SHORT_BYTES {
+            return self.run(job).await;
         }
         let (tx, done) = oneshot::channel();
         let aside = move || {
+            // On Linux this changes only the calling thread. A thread that cannot step back works as it is.
+            let _ = rustix::process::nice(NICE_ASIDE);
             // Nobody waits any more if the receiver is gone.
-            let _ = tx.send(job(&Aside { may_step_back: AtomicBool::new(true) }));
+            let _ = tx.send(job());
         };
         std::thread::Builder::new().name("copies".to_owned()).spawn(aside).ok()?;
         done.await.ok()
-    }
-}
-
-/// The thread of a job of [`Blocking::run_aside`].
-#[derive(Debug, Default)]
-pub struct Aside {
-    may_step_back: AtomicBool,
-}
-
-impl Aside {
-    /// To be told, on that thread, how long the copy is, or how much of it is done as long as nobody knows.
-    pub fn comes_to(&self, bytes: u64) {
-        if bytes > SHORT_BYTES && self.may_step_back.swap(false, Ordering::Relaxed) {
-            // On Linux this is the calling thread's own. A thread that cannot step back works as it is.
-            let _ = rustix::process::nice(NICE_ASIDE);
-        }
     }
 }
 
@@ -180,15 +160,7 @@ mod tests {
     #[tokio::test]
     async fn only_work_on_a_long_copy_leaves_the_processor_to_others() {
         let mine = nice();
-        let then = async |blocking: Blocking, bytes| {
-            let work = move |aside: &Aside| {
-                aside.comes_to(1);
-                aside.comes_to(bytes);
-                aside.comes_to(bytes);
-                nice()
-            };
-            blocking.run_aside(work).await.unwrap()
-        };
+        let then = async |blocking: Blocking, bytes| blocking.run_aside(bytes, nice).await.unwrap();
         assert_eq!(then(Blocking::Thread, SHORT_BYTES).await, mine);
         assert_eq!(then(Blocking::Thread, SHORT_BYTES + 1).await, (mine + NICE_ASIDE).min(19));
         assert_eq!(then(Blocking::Inline, SHORT_BYTES + 1).await, mine, "that is everybody's thread");

@@ -103,7 +103,7 @@ pub enum Denial {
     #[error("only people with an account can write in this chat: log in first")]
     AccountsOnly,
     /// The last message is too recent, by so many seconds.
-    #[error("this chat is in slow mode: send this again in {0} seconds")]
+    #[error("this chat is in slow mode: send this again in {0} s")]
     SlowMode(u64),
     /// The recipient has blocked the sender.
     #[error("this person takes no private messages from you")]

@@ -26,10 +26,10 @@ pub enum CallError {
     #[error("the outcome is not known yet")]
     Indeterminate,
     /// A password was tried too often; so many seconds until the next try.
-    #[error("too many tries: wait {0} seconds")]
+    #[error("too many tries: wait {0} s")]
     TooManyTries(u64),
     /// Somebody sends or asks more than anybody may; so many seconds until this is served.
-    #[error("too much at once: send this again in {0} seconds")]
+    #[error("too much at once: send this again in {0} s")]
     TooFast(u64),
     /// It comes with a version that not all hubs run yet.
     #[error("this can be done once all hubs of this server have been upgraded")]

@@ -42,7 +42,7 @@ impl MetricsEndpoint {
                     return (StatusCode::FORBIDDEN, "wrong admin token\n".to_owned());
                 }
                 Err(Refused::TooManyTries(seconds)) => {
-                    let text = format!("too many wrong admin tokens: wait {seconds} seconds\n");
+                    let text = format!("too many wrong admin tokens: wait {seconds} s\n");
                     return (StatusCode::TOO_MANY_REQUESTS, text);
                 }
                 Ok(()) => {}

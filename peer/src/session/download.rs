@@ -17,12 +17,7 @@ use super::{
     space::Space,
     throttle::Throttle,
 };
-use crate::{
-    backend::Backend,
-    identity::PeerSecret,
-    io::{Aside, Io},
-    limits::Limits,
-};
+use crate::{backend::Backend, identity::PeerSecret, io::Io, limits::Limits};
 
 /// The directory's copy.
 pub const DIRECTORY: CopyName = CopyName { forum_id: 0, invitation_id: 0 };
@@ -118,12 +113,9 @@ impl CheckpointTransfer {
             Some((header, done)) if done == header.bytes => header,
             so_far => self.receive(name, &part, so_far, gauge).await?,
         };
-        let intact = self.io.blocking.run_aside({
+        let intact = self.io.blocking.run_aside(header.bytes, {
             let (part, header) = (part.clone(), header.clone());
-            move |aside: &Aside| {
-                aside.comes_to(header.bytes);
-                part.is_intact(&header)
-            }
+            move || part.is_intact(&header)
         });
         if settled(intact.await)? {
             return Ok(header);

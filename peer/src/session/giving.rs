@@ -29,10 +29,7 @@ use super::{
     outbox::Outbox,
     parts::{self, CopyName},
 };
-use crate::{
-    backend::{Progress, Scope},
-    config::HubAddr,
-};
+use crate::{backend::Scope, config::HubAddr};
 
 /// Copies given at once.
 const AT_ONCE: usize = 4;
@@ -235,10 +232,10 @@ impl CheckpointExport {
     async fn make(&self, name: CopyName) -> Result<Ready, String> {
         let (backend, folder) = (Arc::clone(&self.transfer.backend), self.transfer.folder.clone());
         let scope = ForumId::new(name.forum_id).map_or(Scope::Directory, Scope::Forum);
-        let made = self.transfer.io.blocking.run_aside(move |aside| {
+        // An export is one read transaction, so it must not run aside.
+        let made = self.transfer.io.blocking.run(move || {
             let (new, path) = folder.to_give(name).map_err(|error| error.to_string())?;
-            let progress = |progress: Progress| aside.comes_to(progress.bytes_done);
-            let header = backend.export(scope, name.invitation_id, &new, &progress);
+            let header = backend.export(scope, name.invitation_id, &new, &|_| {});
             let header = header.map_err(|error| {
                 let _ = parts::remove(&new);
                 error.to_string()

@@ -24,10 +24,7 @@ use super::{
     gauge::Gauge,
     parts::{CopyName, Part},
 };
-use crate::{
-    backend::{BackendError, InstallError, Progress},
-    io::Aside,
-};
+use crate::backend::{BackendError, InstallError, Progress};
 
 /// Copies fetched or installed at once; each may fill the line and the disk.
 const AT_ONCE: usize = 2;
@@ -309,10 +306,10 @@ pub async fn install(
     stop: &CancellationToken,
 ) -> Option<std::result::Result<(), InstallError>> {
     let (backend, gauge, stop) = (Arc::clone(&transfer.backend), Arc::clone(gauge), stop.clone());
-    let work = move |aside: &Aside| {
-        aside.comes_to(header.bytes);
+    let bytes = header.bytes;
+    let work = move || {
         let progress = |progress: Progress| gauge.set(progress.bytes_done, progress.bytes_total);
         backend.install(&header, &part.path(), &progress, &|| stop.is_cancelled())
     };
-    transfer.io.blocking.run_aside(work).await
+    transfer.io.blocking.run_aside(bytes, work).await
 }

@@ -22,6 +22,7 @@ use loop_proto::{
     v1,
 };
 use prost::Message;
+use rustix::process::{getpid, getpriority_process};
 use sha2::Digest as _;
 use tokio::sync::{oneshot, watch};
 
@@ -329,7 +330,7 @@ impl Backend for MemoryBackend {
         scope: Scope,
         at_least: u64,
         file: &Path,
-        _progress: &(dyn Fn(Progress) + Sync),
+        progress: &(dyn Fn(Progress) + Sync),
     ) -> Result<v1::CheckpointHeader, BackendError> {
         let state = self.state.lock().unwrap();
         if state.applied < at_least {
@@ -344,6 +345,10 @@ impl Backend for MemoryBackend {
             }
         };
         fs::write(file, &copy.bytes).unwrap();
+
+        progress(Progress { bytes_done: copy.header.bytes, bytes_total: copy.header.bytes });
+        let of_process = getpriority_process(Some(getpid()));
+        assert_eq!(getpriority_process(None), of_process, "a starved export lets the write-ahead log grow");
         Ok(copy.header)
     }
 

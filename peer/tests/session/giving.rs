@@ -38,7 +38,7 @@ async fn refusal(talk: &mut Conversation) -> v1::ExportRefused {
 #[tokio::test]
 async fn a_copy_is_given_whole_and_again_from_where_it_broke_off() {
     let mut hub = Hub::start(1).await;
-    let text = "long ".repeat(200_000);
+    let text = "long ".repeat(220_000);
     let (peer, talk, _) = serving(&mut hub, &text, None).await;
     talk.say(export(11, FORUM, 2, 0, &[])).await;
     let (first, bytes) = hub.given().await.all().await;

@@ -484,7 +484,7 @@ fn login(status: StatusCode, said: &str) -> Answer {
 
 /// Nobody is let in from there for a while, whichever token they show.
 fn too_many_tries(seconds: u64) -> Answer {
-    let said = format!("Too many wrong tokens came from your address: wait {seconds} seconds.");
+    let said = format!("Too many wrong tokens came from your address: wait {seconds} s.");
     let mut answer = login(StatusCode::TOO_MANY_REQUESTS, &said);
     answer.headers_mut().insert(RETRY_AFTER, HeaderValue::from(seconds));
     answer

@@ -23,8 +23,8 @@ use crate::mesh::{connection::PeerConnection, presence::PeerLocation};
 
 /// How long a peer has to begin to give a copy, which it writes into a file first.
 const OPEN_WITHIN: Duration = Duration::from_secs(30);
-/// On top of that, for each message or user. It is a hundred times what an idle machine takes, because a long copy is written at a low
-/// priority.
+/// On top of that, for each message or user. It is a hundred times what an idle machine takes, because a volunteer's machine can be
+/// slow and busy.
 const PER_ROW: Duration = Duration::from_millis(1);
 /// For all givers together. A peer that takes a copy waits only a little longer.
 const OPEN_WITHIN_MAX: Duration = Duration::from_secs(570);

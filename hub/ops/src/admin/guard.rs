@@ -59,7 +59,7 @@ impl From<Refused> for Status {
         match refused {
             Refused::Stranger(status) => status,
             Refused::TooManyTries(seconds) => Self::resource_exhausted(format!(
-                "too many wrong admin tokens came from your address: wait {seconds} seconds"
+                "too many wrong admin tokens came from your address: wait {seconds} s"
             )),
         }
     }
