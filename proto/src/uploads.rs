@@ -14,7 +14,7 @@ pub const ENCRYPTION_BYTES: u64 = 56;
 pub const NAMED_MAX: usize = 16;
 
 /// Where AtomJump has its pictures.
-const FOLDER: &str = "/images/im/";
+pub const FOLDER: &str = "/images/im/";
 /// What the names of those begin with that somebody has uploaded.
 const PREFIX: &str = "upl";
 /// The ending of all of them.

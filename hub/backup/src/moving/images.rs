@@ -15,7 +15,7 @@ use loop_net::paths;
 use loop_proto::{
     content::{ContentHash, FILE_BYTES_MAX, FILES_PER_COMMAND_MAX},
     extension::ADOPTED_MAX,
-    uploads::{UNNAMED_PATH, UPLOAD_BYTES_MAX, UploadName, Variant, public_path_in, without_mount},
+    uploads::{FOLDER, UNNAMED_PATH, UPLOAD_BYTES_MAX, UploadName, Variant, public_path_in, without_mount},
     v1,
 };
 use serde::Serialize;
@@ -55,6 +55,8 @@ pub struct AdoptionReport {
     pub not_regular: Vec<String>,
     /// There is no file for these.
     pub missing: Vec<String>,
+    /// These are in the folder, but were uploaded to a hub. Their names would make them the images of another user here.
+    pub from_a_hub: Vec<String>,
     /// So many are left out, because they have been erased here.
     pub erased: u64,
     /// So many published files were removed, because they are uploads now.
@@ -138,7 +140,11 @@ pub async fn adopt_images(
     let wanted = Vec::from_iter(find(admin, progress).await?);
     let published = published_images(admin).await?;
     let adopted_earlier = image_names(admin).await?.len() as u64;
-    let report = AdoptionReport { adopted_earlier, ..Default::default() };
+    let from_a_hub = match files {
+        ImageFiles::Folder(dir) => uploaded_to_a_hub(dir).map_err(|error| unreadable(dir, &error))?,
+        ImageFiles::Published => Vec::new(),
+    };
+    let report = AdoptionReport { adopted_earlier, from_a_hub, ..Default::default() };
     let mut adoption = Adoption { admin, files, published, report };
 
     let done = progress("adopting images", wanted.len() as u64);
@@ -148,6 +154,17 @@ pub async fn adopt_images(
     }
     adoption.unpublish().await?;
     Ok(adoption.report)
+}
+
+/// Returns the paths of the images in a folder that a hub has named. `hubctl move-out` writes such files.
+fn uploaded_to_a_hub(dir: &Path) -> io::Result<Vec<String>> {
+    let mut paths = BTreeSet::new();
+    for entry in fs::read_dir(dir)? {
+        let path = format!("{FOLDER}{}", entry?.file_name().display());
+        let name = UploadName::of_path(&path).map(|(name, _)| name);
+        paths.extend(name.filter(|name| !name.is_imported()).map(|name| name.path(Variant::Small)));
+    }
+    Ok(Vec::from_iter(paths))
 }
 
 /// Returns whether these files are those of an imported server: messages show such images, or one of the files has been erased here.
@@ -405,6 +422,15 @@ mod tests {
         let found = [huge, pipe, fine, absent].map(|file| ImageFile::read(&file, UPLOAD_BYTES_MAX).unwrap());
         let picture = ImageFile::Read(Bytes::from_static(b"picture"));
         assert_eq!(found, [ImageFile::TooLarge, ImageFile::NotRegular, picture, ImageFile::Missing]);
+    }
+
+    #[test]
+    fn images_that_a_hub_has_named_are_found_once() {
+        let dir = tempfile::tempdir().unwrap();
+        for name in ["upl7-11.jpg", "upl7-100000001.jpg", "upl7-100000001_HI.jpg", "index.html"] {
+            fs::write(dir.path().join(name), "picture").unwrap();
+        }
+        assert_eq!(uploaded_to_a_hub(dir.path()).unwrap(), ["/images/im/upl7-100000001.jpg"]);
     }
 
     #[test]

@@ -85,7 +85,7 @@ fn push_problem(sites: &Sites, base_url: &str) -> Option<String> {
     if push::public_https(base_url).is_none() && lacks_contact(sites) {
         return Some(
             "push notifications fail, because their service wants this server's public address, and the hub knows none: \
-             set --public-url on every hub"
+             set --public-url"
                 .to_owned(),
         );
     }

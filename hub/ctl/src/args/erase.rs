@@ -31,7 +31,7 @@ pub enum EraseCommand {
     },
     /// Erase a person's account, sessions, messages, images, subscriptions and reactions. Asks for confirmation, or needs --yes
     User {
-        /// The user's id, such as `u420`, or their account's address
+        /// The user's id, such as `u420`, their account's address, or the address that they have left at a desk
         #[arg(value_name = "ID|EMAIL")]
         user: String,
         /// Whether it is done

@@ -105,7 +105,7 @@ pub enum SiteCommand {
         #[arg(long)]
         yes: bool,
     },
-    /// Let accounts make sites, and have /embed lead there. A new group begins so
+    /// Let accounts make sites, and have /embed lead there
     Enable,
     /// Show or change who may make sites, and whether forums may be opened outside sites
     Policy {

@@ -42,6 +42,10 @@ fn images_left_out(report: &AdoptionReport) -> Vec<String> {
         listed(&report.too_large, "Images of more than 1 MiB"),
         listed(&report.not_regular, "Images that are no regular files, but named pipes, devices or folders"),
         listed(&report.without_large_size, "The large size of images that have more than 2 MiB with it"),
+        listed(
+            &report.from_a_hub,
+            "Images that were uploaded to a hub, which only that hub's backup can bring",
+        ),
         (report.erased > 0).then(|| format!("Images that have been erased here ({})", report.erased)),
     ];
     items.into_iter().flatten().collect()

@@ -263,6 +263,7 @@ impl Contents {
             return import::why_useless(&row).map_or(Ok(row), Err);
         }
         if self.is_move {
+            row.html = import::with_absolute_images(&row);
             row.html = import::without_character_references(&row.html);
             row.author_name = import::without_character_references(&row.author_name);
         }
