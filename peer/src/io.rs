@@ -14,8 +14,8 @@ use tokio::sync::oneshot;
 
 /// How far a thread aside steps back; 19 is the most.
 const NICE_ASIDE: i32 = 15;
-/// Bytes of a copy up to which none does. It is a tenth of a second's work at most, which would take a quarter of a minute on a busy
-/// machine, and a busy forum may wait for it.
+/// Work on a copy of up to so many bytes keeps its priority. It takes a tenth of a second at most, but at a low priority it would take a
+/// quarter of a minute on a busy machine, and a busy forum may wait for it.
 const SHORT_BYTES: u64 = 1 << 20;
 
 /// Bytes of a connection that the system keeps beside those on their way. By itself it takes up to a megabyte of a copy that is given. That

@@ -81,7 +81,7 @@ pub fn without_character_references(text: &str) -> String {
 
 /// Gives the images in a message's markup the addresses that they have in its text again.
 ///
-/// `hubctl move-out` makes them relative. Such markup would be replaced, and the message would lose its reactions and marks.
+/// `hubctl move-out` makes them relative. [`sanitized`] replaces markup with a relative address, and so drops its reactions and marks.
 pub fn with_absolute_images(row: &v1::MessageStored) -> String {
     const QUOTES: [char; 2] = ['"', '\''];
     let mut out = String::with_capacity(row.html.len());
@@ -101,7 +101,7 @@ fn base_url_in(text: &str, image: UploadName) -> Option<&str> {
     let mut words = text.split(|c: char| c.is_whitespace() || "\"'<>?#".contains(c));
     words.find_map(|word| {
         let url = &word[word.find("http")?..];
-        let url = &url[..url.rfind(".jpg")? + ".jpg".len()];
+        let url = url.trim_end_matches(|c: char| !c.is_ascii_alphanumeric());
         let path = without_mount(url)?;
         let (name, _) = UploadName::of_path(path)?;
         url.strip_suffix(&path[1..]).filter(|_| name == image)
@@ -423,10 +423,10 @@ mod tests {
         let markup = |first: &str, second: &str| {
             format!(
                 "<a target=\"_blank\" href=\"{first}images/im/upl7-1_HI.jpg\"><img src='{first}images/im/upl7-1.jpg'></a>\
-                 <img src='{second}images/im/upl-2.jpg'> <em title='Reaction of 7'>👍 1</em>"
+                 <a href='{second}images/im/upl7-2.pdf'>PDF</a> <em title='Reaction of 7'>👍 1</em>"
             )
         };
-        let text = "Ann: (https://hub/images/im/upl7-1.jpg), http://old/chat/images/im/upl-2.jpg?v=1";
+        let text = "Ann: (https://hub/images/im/upl7-1.jpg), http://old/chat/images/im/upl7-2.pdf?v=1";
         let moved = v1::MessageStored { text: text.into(), html: markup("", ""), ..written() };
 
         let back = v1::MessageStored { html: with_absolute_images(&moved), ..moved };

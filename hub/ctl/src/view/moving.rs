@@ -44,7 +44,7 @@ fn images_left_out(report: &AdoptionReport) -> Vec<String> {
         listed(&report.without_large_size, "The large size of images that have more than 2 MiB with it"),
         listed(
             &report.from_a_hub,
-            "Images that were uploaded to a hub, which only that hub's backup can bring",
+            "Files that were uploaded to a hub, which only that hub's backup can bring",
         ),
         (report.erased > 0).then(|| format!("Images that have been erased here ({})", report.erased)),
     ];
