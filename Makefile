@@ -260,8 +260,8 @@ private: ## Test that no volunteer receives or stores private text, also one tha
 performance: ## Measure and write docs/performance.md, on an idle machine; PARTS=requests,desk only prints those
 	@scripts/install-tools.sh performance
 	@cargo build --locked --release --bins $(addprefix --package loop-,hub hubctl local peer)
-	@released=$$(PROFILE=release scripts/build-commit.sh $(FROM) loop-hub); \
-	node benches/node/performance/main.mjs $(TARGET)/release --released "$$released" --out $(TARGET)/performance \
+	@released=$(if $(findstring requests,$(PARTS)),$$(PROFILE=release scripts/build-commit.sh $(FROM) loop-hub)); \
+	node benches/node/performance/main.mjs $(TARGET)/release $${released:+--released "$$released"} --out $(TARGET)/performance \
 	    $(if $(PARTS),--parts $(PARTS),--publish) $(ARGS)
 
 storm: ## Run a load test in which SOCKETS=5000 Socket.IO clients send at once, on this machine

@@ -41,7 +41,7 @@ const PUBLISHED_PARTS = ALL_PARTS.filter((name) => name !== 'projection');
 
 const USAGE = `Usage: node benches/node/performance/main.mjs PROGRAMS [OPTIONS]
   PROGRAMS        the folder with loop-hub, hubctl, loop-peer and loop-local
-  --released DIR  the folder with the loop-hub to compare with
+  --released DIR  the folder with a loop-hub that the part requests compares with
   --parts LIST    some of ${ALL_PARTS} [default: those of the pages]
   --tiny          use a size that only shows that the parts work
   --messages N    the messages of the part growth [default: ${SIZES.full.messages}]
@@ -161,9 +161,9 @@ async function firstResults() {
 
 /** A part that fails does not keep the others from being measured. */
 async function measure() {
-  const isComplete = PUBLISHED_PARTS.every((name) => parts.includes(name)) && options.released;
+  const isComplete = PUBLISHED_PARTS.every((name) => parts.includes(name));
   const isFull = isDeepStrictEqual(chosenSize(), SIZES.full);
-  assert.ok(!options.publish || (isComplete && isFull), '--publish needs --released, all parts of the pages, and the full size');
+  assert.ok(!options.publish || (isComplete && isFull), '--publish needs all parts of the pages, and the full size');
   if (isComplete) await run('gnuplot', ['--version']);
 
   await mkdir(out, { recursive: true });
@@ -190,12 +190,12 @@ if (options.help || !(programs || options.render) || !parts.every((name) => ALL_
 for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exit(1));
 
 const results = options.render ? await readResults(options.render) : await measure();
-if (PUBLISHED_PARTS.every((name) => name in results) && results.about.release) {
+if (PUBLISHED_PARTS.every((name) => name in results)) {
   if (options.publish) assert.deepEqual(results.size, SIZES.full, '--publish needs the full size');
   const reports = PUBLISHED_PARTS.map((name) => PARTS[name].report(results));
   writePages(options.publish ? REPOSITORY : out, results, reports);
 } else {
-  assert.ok(!options.render, 'the pages need the results of all their parts, and of a release');
+  assert.ok(!options.render, 'the pages need the results of all their parts');
 }
 // This comes last, because the pages must show a peak above the budget too.
 if (results.growth) checkBudget(results.growth, results.size.budgetMib);

@@ -4,7 +4,7 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-import { plotGrowth, plotRequests } from './plots.mjs';
+import { plotGrowth } from './plots.mjs';
 import { render, rounded } from './report.mjs';
 
 /** @import { Report, Results } from './report.mjs' */
@@ -40,7 +40,6 @@ export function writePages(root, results, reports) {
     'README.md': withGenerated('README.md', rendered('readme')),
     'docs/operators/install.md': withGenerated('docs/operators/install.md', rendered('install')),
     'docs/performance.md': rendered('performance'),
-    'docs/images/requests.svg': plotRequests(results),
     'docs/images/growth.svg': plotGrowth(results),
     'benches/node/performance/results.json': `${JSON.stringify(results)}\n`,
   };

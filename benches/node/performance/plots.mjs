@@ -1,10 +1,7 @@
-// Draws the plots of the manual with gnuplot.
+// Draws the plot of the manual with gnuplot.
 import { execFileSync } from 'node:child_process';
 
-import { valuesOf, workloadsOf } from './report.mjs';
-import { median } from './rounds.mjs';
-
-/** @import { Results, Rounds } from './report.mjs' */
+/** @import { Results } from './report.mjs' */
 
 /** The white background keeps a plot readable on a dark page. */
 const STYLE = `set terminal svg size 760,300 font "sans-serif,13" background "white" noenhanced
@@ -26,25 +23,6 @@ function draw(rows, panels) {
   const data = rows.map((row) => row.map((cell) => JSON.stringify(cell)).join(' '));
   const script = [STYLE, '$data << END', ...data, 'END', `set multiplot layout 1,${panels.length}`, ...panels, 'unset multiplot'];
   return execFileSync('gnuplot', { input: script.join('\n'), encoding: 'utf8' });
-}
-
-/** @param {Rounds} rounds */
-function barOf(rounds) {
-  const rates = valuesOf(rounds, 'rate');
-  return [median(rates), Math.min(...rates), Math.max(...rates)];
-}
-
-/** @param {Results} results */
-export function plotRequests({ requests, about }) {
-  const rows = workloadsOf(requests).map(([name, sides]) => [name.split(', ')[1], ...barOf(sides.current), ...barOf(sides.released)]);
-  /** @type {(title: string, range: string) => string} */
-  const panel = (title, range) => `set title "${title}"
-    set style data histograms
-    set style histogram errorbars gap 1
-    set style fill solid border linecolor "black"
-    set xrange [-0.6:1.6]
-    plot $data every ${range} using 2:3:4:xtic(1) title "${about.version}", $data every ${range} using 5:6:7 title "${about.release}"`;
-  return draw(rows, [panel('Posts a second', '::0::1'), panel('Lists a second', '::2::3')]);
 }
 
 /** @param {Results} results */

@@ -31,7 +31,7 @@ export const rounded = (value) => value.toLocaleString('en', { maximumSignifican
 const twoDecimals = (value) => value.toFixed(2);
 
 /** @type {(rounds: Rounds, figure: string) => number[]} */
-export const valuesOf = (rounds, figure) => rounds.map((round) => round[figure]);
+const valuesOf = (rounds, figure) => rounds.map((round) => round[figure]);
 
 /** @type {(rounds: Rounds, others: Rounds, figure: string) => number[]} */
 const ratios = (rounds, others, figure) => rounds.map((round, at) => round[figure] / others[at][figure]);
@@ -68,7 +68,7 @@ function target(name, value, relation, bound) {
 }
 
 /** @param {Results['requests']} requests */
-export const workloadsOf = ({ cached, uncached }) => Object.entries({
+const workloadsOf = ({ cached, uncached }) => Object.entries({
   'posts, cached': cached.posts,
   'posts, no cache': uncached.posts,
   'lists, cached': cached.lists,
@@ -89,6 +89,8 @@ export function reportRequests({ requests, about }) {
       postRate: typical(requests.cached.posts.current, 'rate'),
       listRate: typical(requests.cached.lists.current, 'rate'),
       trickleRate: String(TRICKLE_RATE),
+      writtenBytes: typical(requests.cached.posts.current, 'writtenBytes'),
+      storedBytes: rounded(requests.cached.storedBytes.current),
     },
     targets: [],
   };
