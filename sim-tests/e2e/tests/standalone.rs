@@ -57,16 +57,18 @@ async fn standalone_keeps_what_it_acknowledged_when_killed() -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_forum_is_opened_right_after_a_stall_that_has_parted_hub_and_anchor() -> Result<()> {
-    let hub = Installation::standalone().await?;
-    let ann = Person::new(&hub.url, "Ann", 1)?;
-    let pid = hub.pid().and_then(|pid| Pid::from_raw(pid.cast_signed())).context("it does not run")?;
-    for forum in ["first", "second", "third"] {
+    let mut logs = String::new();
+    // Each stall has its own hub. A second one could begin while the anchor is reconnecting, and use up the time that it gets for that.
+    for _ in 0..3 {
+        let hub = Installation::standalone().await?;
+        let pid = hub.pid().and_then(|pid| Pid::from_raw(pid.cast_signed())).context("it does not run")?;
         kill_process(pid, Signal::STOP)?;
         sleep(Duration::from_secs(3)).await;
         kill_process(pid, Signal::CONT)?;
-        ann.write(forum, "hello").await.with_context(|| hub.log())?;
+        Person::new(&hub.url, "Ann", 1)?.write("tea", "hello").await.with_context(|| hub.log())?;
+        logs += &hub.log();
     }
-    assert!(hub.log().contains("was silent"), "{}", hub.log());
+    assert!(logs.contains("was silent"), "{logs}");
     Ok(())
 }
 
