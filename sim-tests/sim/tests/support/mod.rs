@@ -28,8 +28,8 @@ pub fn must_be_fine(scenario: &str, seed: u64) -> Outcome {
     outcome
 }
 
-/// The fixed seeds are split into so many parts, which take about equally long.
-const PARTS: u64 = 11;
+/// The fixed seeds are split into so many parts. Unoptimised, a seed takes a minute on a slow machine, so a part has only about five.
+const PARTS: u64 = 25;
 
 /// Returns the selected part of a list, which is never empty.
 pub fn part_of<T>(all: Vec<T>) -> Vec<T> {
