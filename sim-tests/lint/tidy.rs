@@ -244,7 +244,8 @@ fn pages_of_options_are_made_of_what_the_programs_take() {
     let intro = |program, prefix, example| {
         format!(
             "# Options of {program}\n\nSet an option as a flag, as an environment variable, or in the file that `--config` names: \
-             `--{example} 1`, `{prefix}=1` or `{example} = 1`. `make fix` generates this page from `{program} --help`.\n"
+             `--{example} 1`, `{prefix}=1` or `{example} = 1`. `--print-config` prints the settings in effect. \
+             `{program} --help` also lists the flags that a file cannot hold. `make fix` generates this page.\n"
         )
     };
     let hub = loop_hub::config::Options::augment_args(clap::Command::new("loop-hub"));

@@ -4,7 +4,6 @@ use std::{collections::BTreeMap, ops::RangeInclusive, slice};
 
 use loop_proto::{
     ids::ForumId,
-    uploads::{UploadName, without_mount},
     v1::{self, MessageStatus, fact::Kind, site_entry::Value},
 };
 
@@ -79,35 +78,6 @@ pub fn without_character_references(text: &str) -> String {
     out
 }
 
-/// Gives the images in a message's markup the addresses that they have in its text again.
-///
-/// `hubctl move-out` makes them relative. [`sanitized`] replaces markup with a relative address, and so drops its reactions and marks.
-pub fn with_absolute_images(row: &v1::MessageStored) -> String {
-    const QUOTES: [char; 2] = ['"', '\''];
-    let mut out = String::with_capacity(row.html.len());
-    for piece in row.html.split_inclusive(QUOTES) {
-        let before = out.strip_suffix(QUOTES).unwrap_or_default();
-        if before.ends_with(" src=") || before.ends_with(" href=") {
-            let image = UploadName::of_path(&format!("/{}", piece.trim_end_matches(QUOTES)));
-            out.extend(image.and_then(|(name, _)| base_url_in(&row.text, name)));
-        }
-        out.push_str(piece);
-    }
-    out
-}
-
-/// Returns what precedes `images/im` in the address of this image in a text.
-fn base_url_in(text: &str, image: UploadName) -> Option<&str> {
-    let mut words = text.split(|c: char| c.is_whitespace() || "\"'<>?#".contains(c));
-    words.find_map(|word| {
-        let url = &word[word.find("http")?..];
-        let url = url.trim_end_matches(|c: char| !c.is_ascii_alphanumeric());
-        let path = without_mount(url)?;
-        let (name, _) = UploadName::of_path(path)?;
-        url.strip_suffix(&path[1..]).filter(|_| name == image)
-    })
-}
-
 /// Gives a message another date. A placeholder notes its first one, without which its ciphertext does not decrypt.
 pub fn redated(mut row: v1::MessageStored, shouted_at_s: u64) -> v1::MessageStored {
     if shouted_at_s != row.shouted_at_s
@@ -149,7 +119,7 @@ pub fn sanitized(row: v1::MessageStored) -> Result<v1::MessageStored, &'static s
 }
 
 /// A message that is only a picture has its address only in the markup. So the address becomes its text before that is replaced.
-fn with_pictures_as_text(mut row: v1::MessageStored) -> v1::MessageStored {
+pub fn with_pictures_as_text(mut row: v1::MessageStored) -> v1::MessageStored {
     if Message::from_row(&row).text.trim().is_empty() {
         row.text += &Vec::from_iter(plugin_markup::pictures_in(&row.html)).join(" ");
     }
@@ -416,23 +386,6 @@ mod tests {
         let taken = sanitized(v1::MessageStored { text: "Ann: ".into(), html, ..written() }).unwrap();
         assert_eq!(taken.text, format!("Ann: {picture}"));
         assert!(taken.html.contains(picture) && is_harmless(&taken.html), "{}", taken.html);
-    }
-
-    #[test]
-    fn a_message_with_an_image_keeps_its_markup_after_a_move_out() {
-        let markup = |first: &str, second: &str| {
-            format!(
-                "<a target=\"_blank\" href=\"{first}images/im/upl7-1_HI.jpg\"><img src='{first}images/im/upl7-1.jpg'></a>\
-                 <a href='{second}images/im/upl7-2.pdf'>PDF</a> <em title='Reaction of 7'>👍 1</em>"
-            )
-        };
-        let text = "Ann: (https://hub/images/im/upl7-1.jpg), http://old/chat/images/im/upl7-2.pdf?v=1";
-        let moved = v1::MessageStored { text: text.into(), html: markup("", ""), ..written() };
-
-        let back = v1::MessageStored { html: with_absolute_images(&moved), ..moved };
-        assert_eq!(back.html, markup("https://hub/", "http://old/chat/"));
-        assert_eq!(with_absolute_images(&back), back.html);
-        assert_eq!(sanitized(back.clone()), Ok(back));
     }
 
     fn written() -> v1::MessageStored {

@@ -17,6 +17,7 @@ pub mod escape;
 mod execute;
 mod executed;
 mod guests;
+pub mod image_addresses;
 pub mod import;
 mod json;
 mod language;

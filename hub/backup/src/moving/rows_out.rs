@@ -2,10 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use loop_atomjump::{import::is_shown, post::is_note, unreadable::is_ciphertext};
+use loop_atomjump::{
+    image_addresses,
+    import::{is_shown, with_pictures_as_text},
+    post::is_note,
+    unreadable::is_ciphertext,
+};
 use loop_peer_store::zone::Zone;
 use loop_proto::{
-    uploads::{UploadName, Variant, without_mount},
+    uploads::UploadName,
     v1::{self, fact::Kind as Row},
 };
 
@@ -17,7 +22,6 @@ const NOBODY: &str = "0.0.0.0";
 /// No password has this hash. AtomJump would give an account without one to whoever asks first.
 pub const NO_PASSWORD: &str = "-";
 
-const QUOTES: [char; 2] = ['"', '\''];
 /// Hubs and AtomJump begin every link in a message's text like this.
 const LINK_START: &str = "<a target=\"_blank\" href=\"";
 const PAYMENT_SCRIPT: &str = "/p2p-payment.php?";
@@ -85,7 +89,10 @@ impl ForumFilter<'_> {
         self.users.extend(message.author_id.into_iter().chain(message.whisper_to_id));
         let shown = UploadName::each_in(&message.text).chain(UploadName::each_in(&message.html));
         self.images.extend(shown.map(|(name, _)| name));
-        // AtomJump's pages do not show the text. It stays as it was typed, for a later `move-in`.
+        // AtomJump's pages do not show the text. A later `move-in` needs it as it was typed, with the addresses of its images.
+        if UploadName::each_in(&message.html).next().is_some() {
+            message = with_pictures_as_text(message);
+        }
         message.html = standalone_markup(&message.html, self.stored_images);
         message.author_name = with_character_references(&message.author_name);
         for address in [&mut message.author_address, &mut message.whisper_to_address] {
@@ -99,7 +106,7 @@ impl ForumFilter<'_> {
 
 /// Returns a message's markup in a form that an AtomJump server shows right, without the hubs.
 fn standalone_markup(markup: &str, stored_images: &[UploadName]) -> String {
-    with_character_references(&with_relative_images(&without_payment_links(markup), stored_images))
+    with_character_references(&image_addresses::to_relative(&without_payment_links(markup), stored_images))
 }
 
 /// Turns the link that "pay 5 dollars" has become back into these words.
@@ -118,32 +125,6 @@ fn without_payment_links(markup: &str) -> String {
         }
     }
     out
-}
-
-/// Makes the addresses of the images that move out relative, and links them to their large size. AtomJump's chat page is beside its
-/// folder `images`, on any host and under any path.
-fn with_relative_images(markup: &str, stored_images: &[UploadName]) -> String {
-    let mut out = String::with_capacity(markup.len());
-    for piece in markup.split_inclusive(QUOTES) {
-        let value = piece.trim_end_matches(QUOTES);
-        let before = out.strip_suffix(QUOTES).unwrap_or_default();
-        let path = match stored_image(value, stored_images) {
-            Some((name, size)) if before.ends_with(" src=") => name.path(size),
-            Some((name, _)) if before.ends_with(" href=") => name.best_path(),
-            _ => {
-                out.push_str(piece);
-                continue;
-            }
-        };
-        out.extend([path.trim_start_matches('/'), &piece[value.len()..]]);
-    }
-    out
-}
-
-/// Returns the image at this address, if the hubs have it. Any other image may be another server's.
-fn stored_image(address: &str, stored_images: &[UploadName]) -> Option<(UploadName, Variant)> {
-    let path = without_mount(address.split(['?', '#']).next()?)?;
-    UploadName::of_path(path).filter(|(name, _)| stored_images.binary_search(name).is_ok())
 }
 
 /// Writes each character beyond U+FFFF as `&#…;`. AtomJump connects to its database in three-byte UTF-8, which turns these into `?`.
@@ -264,7 +245,7 @@ mod tests {
                 active: true,
                 status: v1::MessageStatus::Final.into(),
                 author_name: name.into(),
-                text: "🌹: ".into(),
+                text: "🌹: look".into(),
                 html: html.into(),
                 ..Default::default()
             })
@@ -272,5 +253,16 @@ mod tests {
         let passed = filter.pass(message("🌹", "🌹: <img src='http://hub/images/im/upl7-1.jpg'>"));
         assert_eq!(passed, Some(message("&#127801;", "&#127801;: <img src='images/im/upl7-1.jpg'>")));
         assert_eq!(filter.images, BTreeSet::from([STORED[1]]), "its file moves out too");
+    }
+
+    #[test]
+    fn a_picture_that_is_only_in_the_markup_can_move_in_again() {
+        let html = "Ann:&nbsp;<img src='http://old/images/im/upl-5.jpg'> <em title='Reaction of 7'>❤ 1</em>";
+        let message = v1::MessageStored { text: "Ann: ".into(), html: html.into(), ..Default::default() };
+
+        let moved = ForumFilter { stored_images: &STORED, ..Default::default() }.take(message);
+
+        assert!(moved.html.contains("<img src='images/im/upl-5.jpg'>"), "{}", moved.html);
+        assert_eq!(image_addresses::to_absolute(&moved), html);
     }
 }

@@ -14,7 +14,7 @@ use data_encoding::HEXLOWER_PERMISSIVE;
 use loop_atomjump::{
     SUBSCRIPTIONS_MAX,
     encryption::{MessageKey, has_recipient},
-    import,
+    image_addresses, import,
     new_rows::TITLE_CHARS_MAX,
     unreadable::{decrypt_with, is_ciphertext},
 };
@@ -263,7 +263,7 @@ impl Contents {
             return import::why_useless(&row).map_or(Ok(row), Err);
         }
         if self.is_move {
-            row.html = import::with_absolute_images(&row);
+            row.html = image_addresses::to_absolute(&row);
             row.html = import::without_character_references(&row.html);
             row.author_name = import::without_character_references(&row.author_name);
         }
