@@ -27,7 +27,7 @@ GUESTS ?= 5
 # For `make anonymous`.
 GETS ?= 100000
 
-# For `make upgrade`, `make loss`, `make private` and `make performance`: the newest release.
+# For `make upgrade`, `make loss`, `make private`, `make performance` and `make dist-test`: the newest release.
 FROM ?= $(lastword $(file < sim-tests/e2e/releases/releases.txt))
 
 # For `make release`.
@@ -290,10 +290,12 @@ dist: ## Build the Debian packages, an archive of the programs, and lists of the
 	@rm -f target/dist/*_$(ARCH).{deb,cdx.json} target/dist/*-$(ARCH).tar.gz
 	@deb/build --programs $(TARGET)/$(addsuffix /,$(CROSS_TARGET))dist --arch $(ARCH) --out target/dist --sbom
 
-dist-test: ## Install the packages of `make dist` on a fresh Debian, as in the guides, and use them; ARCH=arm64 emulates those
+dist-test: ## Install the packages of `make dist` on a fresh Debian, and over those of the newest release; ARCH=arm64 emulates those
 	@scripts/install-tools.sh dist-test $(FOREIGN_ARCH)
 ifeq ($(FOREIGN_ARCH),)
 	@$(AS_ROOT) deb/try
+	@released=$$(deb/build-release $(FROM)); \
+	$(AS_ROOT) deb/try-upgrade "$$released"
 else
 	@cargo build-programs --bins
 	@deb/try-arm64 target/dist $(TARGET)/debug
