@@ -241,7 +241,7 @@ pub fn status(
         ("traffic", format!("{} received and {} sent today (UTC)", Size(received), Size(sent))),
         ("this month", part.month()),
         ("disk", disk.map_or("unknown".to_owned(), |(free, kept_free)| left(free, kept_free))),
-        ("cursor", of_kept(|kept| format!("{}, the last task it has viewed", kept.cursor))),
+        ("cursor", of_kept(|kept| format!("{}, the last task that it has applied", kept.cursor))),
     ];
     let own_server = obstacles.map(|obstacles| ("AtomJump", own_server(obstacles)));
     let rows = rows.into_iter().chain(part.rows()).chain(usage).chain(own_server);

@@ -227,12 +227,12 @@ fn a_servers_forums_are_taken_one_by_one_with_their_numbers_and_what_is_left_out
     for line in [
         "f5  messages 2, users 2\n",
         "f6  messages 1, users 1\n",
-        "left out of server.sql: 2 rows of php_session, the first in line 1: sessions are the hubs' alone",
-        "left out of server.sql: 1 statements for other tables, the first in line 2:",
-        "left out of server.sql: 1 rows of tbl_ssshout, the first in line 8: enm_status is none of: final, typing",
-        "left out of server.sql: 1 rows of tbl_ssshout: tbl_layer has no row of their forum",
-        "left out of server.sql: f178 with 1 messages: another forum has this number here",
-        "left out of server.sql: 1 rows of tbl_user: they have to do with no forum that was taken",
+        "left out of server.sql: 2 rows of php_session, the first in line 1: sessions do not move",
+        "left out of server.sql: 1 statement for other tables, the first in line 2:",
+        "left out of server.sql: 1 row of tbl_ssshout, the first in line 8: enm_status is none of: final, typing",
+        "left out of server.sql: 1 row of tbl_ssshout: tbl_layer has no row of their forum",
+        "left out of server.sql: f178 with 1 message: another forum has this number here",
+        "left out of server.sql: 1 row of tbl_user: no imported forum has a message or a subscription of these users",
     ] {
         assert!(said.contains(line), "{line:?} is not in\n{said}");
     }

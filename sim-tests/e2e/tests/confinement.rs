@@ -95,7 +95,7 @@ async fn volunteers_never_get_what_is_confined() -> Result<()> {
     let shared = guest.get("assist/names", &[("paths", &paths)]).await?.json();
     assert_eq!(shared.as_object().context("no names")?.keys().collect::<Vec<_>>(), [&public.2]);
     hub.until("the hub has counted the confined forums", "status", |said| {
-        said.to_string().contains("3 confined forums have fewer copies")
+        said.to_string().contains("usual number of copies of 3 confined forums")
     })
     .await;
 

@@ -117,7 +117,7 @@ async fn a_server_moves_in_and_out_with_one_command_each() -> Result<()> {
     assert_eq!(report["images"]["missing"], json!(["/images/im/upl8-66.jpg"]));
     for subscribers in ["who have no account", "who never confirmed their address"] {
         let counted =
-            format!("1 rows of tbl_layer_subscription: only the mail to these subscribers, {subscribers}");
+            format!("1 row of tbl_layer_subscription: only the mail to these subscribers, {subscribers}");
         assert!(report["left_out"].to_string().contains(&counted), "{report}");
     }
     for name in ["cy@example.org (user 9)", "di@example.org (user 10)"] {
@@ -134,6 +134,7 @@ async fn a_server_moves_in_and_out_with_one_command_each() -> Result<()> {
     hub.done(&format!("{move_in} --images {dir}/images/im")).await?;
     let again = format!("move-in {dir}/server.sql --time-zone UTC --work-dir {dir}/other");
     assert_exit(&hub, &again, 7, "4 of the dump's forums have messages here already").await?;
+    assert_exit(&hub, &format!("{again} --dry-run"), 7, "name the --work-dir of its first run").await?;
     for (image, stays) in [(PUBLIC, false), (WHISPERED, false), (IN_CLUB, true), (ANONYMOUS, true)] {
         assert_eq!(is_served(&hub, image).await?, stays, "{image}");
     }

@@ -9,7 +9,7 @@ use std::{
 use loop_admin::AdminError;
 use loop_peer_store::{
     Backend,
-    embedded::{EmbeddedBackend, EmbeddedConfig, ImportOptions, LeftOut, People, WatchImport},
+    embedded::{EmbeddedBackend, EmbeddedConfig, ImportFailure, ImportOptions, LeftOut, People, WatchImport},
 };
 use loop_proto::ids::ForumId;
 use serde::{Deserialize, Serialize};
@@ -58,9 +58,10 @@ fn write_through(
     progress: Progress,
 ) -> Result<Findings, AdminError> {
     let reading = Percent { counter: progress("reading the dump", 100), shown: AtomicU64::new(0) };
-    let read = rows
-        .import_with(dump, options, &reading)
-        .map_err(|failure| AdminError::Impossible(failure.describe()))?;
+    let read = rows.import_with(dump, options, &reading).map_err(|failure| {
+        // The forums that were done are only in the scratch database.
+        AdminError::Impossible(ImportFailure { forums_done: 0, ..failure }.describe())
+    })?;
     drop(reading);
 
     let (unreadable, left_out): (Vec<_>, Vec<_>) =

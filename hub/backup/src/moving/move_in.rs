@@ -241,6 +241,7 @@ impl MoveIn<'_> {
             .map_err(|error| unwritable(&pieces, &error))?;
 
         let mut survey = survey(admin, &pieces, sent.first_state(true)?).await?;
+        findings.warnings.extend(survey.warning());
         if let Some(merged) = survey.merged_accounts.take() {
             findings.left_out.push(merged.what.clone());
             findings.losses.push(merged);
@@ -250,25 +251,15 @@ impl MoveIn<'_> {
 
     /// An import is hard to take back, so the operator decides about a doubtful dump first.
     fn check_plan(&self, plan: &Plan) -> Result<(), AdminError> {
-        if self.accepts_warnings {
+        if self.accepts_warnings || plan.findings.warnings.is_empty() {
             return Ok(());
         }
-        if !plan.findings.warnings.is_empty() {
-            let warnings: String =
-                plan.findings.warnings.iter().map(|warning| format!("\n- {warning}")).collect();
-            return Err(AdminError::Impossible(format!(
-                "nothing was imported, because the dump may be wrong, or may have been read wrongly. Correct it or the options, or add \
-                 --accept-warnings:{warnings}"
-            )));
-        }
-        match plan.survey.foreign_histories {
-            0 => Ok(()),
-            count => Err(AdminError::Impossible(format!(
-                "nothing was imported, because {count} of the dump's forums have messages here already, which another import has \
-                 brought. To repeat a move, name the --work-dir of its first run. If the dump is of another server, add \
-                 --accept-warnings, which skips these forums. With the same server, that would bring back erased accounts"
-            ))),
-        }
+        let warnings: String =
+            plan.findings.warnings.iter().map(|warning| format!("\n- {warning}")).collect();
+        Err(AdminError::Impossible(format!(
+            "nothing was imported, because the dump may be wrong, or may have been read wrongly. Correct it or the options, or add \
+             --accept-warnings:{warnings}"
+        )))
     }
 
     /// Makes a plan the run that is under way, and returns its journal.

@@ -61,7 +61,7 @@ pub struct MoveOut<'a> {
     pub dir: &'a Path,
     /// Private messages and closed forums are written too.
     pub with_private: bool,
-    /// The dates of messages are written in this zone.
+    /// Dates are written in this zone.
     pub zone: Zone,
     /// Unix time when it was begun, milliseconds.
     pub now_ms: u64,
@@ -205,7 +205,7 @@ impl Writer<'_> {
         let accounts: BTreeMap<u32, _> = accounts.iter().map(|account| (account.user_id, account)).collect();
         self.users.extend(accounts.keys());
         self.users.retain(|user| (1..backup.ids.next_user).contains(&u64::from(*user)));
-        let now_s = self.job.now_ms / 1000;
+        let now_s = self.job.zone.shown_s(self.job.now_ms / 1000);
         let users = self.users.iter().map(|id| Ok(rows_out::user(*id, accounts.get(id).copied(), now_s)));
         export_rows(&dir.join(USERS), 0, 0, users).map_err(io::Error::other)?;
         self.report.accounts = accounts.len() as u64;

@@ -63,7 +63,9 @@ impl ForumFilter<'_> {
                     false => v1::ForumStored { title: with_character_references(&forum.title), ..forum },
                 };
                 self.users.extend(forum.group_user_id);
-                Some(Row::ForumStored(v1::ForumStored { password_hash, ..forum }))
+                let owner_since_s = self.zone.shown_s(forum.owner_since_s);
+                let decays_at_s = forum.decays_at_s.map(|at_s| self.zone.shown_s(at_s));
+                Some(Row::ForumStored(v1::ForumStored { password_hash, owner_since_s, decays_at_s, ..forum }))
             }
             Row::SubscriptionStored(subscription) if !is_withheld => {
                 self.users.insert(subscription.user_id);
@@ -253,6 +255,19 @@ mod tests {
         let passed = filter.pass(message("🌹", "🌹: <img src='http://hub/images/im/upl7-1.jpg'>"));
         assert_eq!(passed, Some(message("&#127801;", "&#127801;: <img src='images/im/upl7-1.jpg'>")));
         assert_eq!(filter.images, BTreeSet::from([STORED[1]]), "its file moves out too");
+    }
+
+    #[test]
+    fn the_dates_of_a_forum_are_local_too() {
+        let forum = |at_s| {
+            Row::ForumStored(v1::ForumStored {
+                owner_since_s: at_s,
+                decays_at_s: Some(at_s),
+                ..Default::default()
+            })
+        };
+        let mut filter = ForumFilter { zone: "+02:00".parse().unwrap(), ..Default::default() };
+        assert_eq!(filter.pass(forum(1_000_000)), Some(forum(1_007_200)));
     }
 
     #[test]

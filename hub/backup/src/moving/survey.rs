@@ -21,9 +21,23 @@ pub struct Survey {
     /// This has the forums and accounts that would be left out.
     pub report: ImportReport,
     /// So many of the run's forums have messages here that another import has brought.
-    pub foreign_histories: u32,
+    foreign_histories: u32,
     /// These new accounts have the address of a confirmed account here.
     pub merged_accounts: Option<Loss>,
+}
+
+impl Survey {
+    /// Returns a warning if the run may be a repeat that lacks the work folder of the first one.
+    pub fn warning(&self) -> Option<String> {
+        let count = self.foreign_histories;
+        (count > 0).then(|| {
+            format!(
+                "{count} of the dump's forums have messages here already, which another import has brought. To repeat a move, name the \
+                 --work-dir of its first run, and delete nothing. If the dump is of another server, --accept-warnings skips these \
+                 forums. With the same server, that would bring back erased accounts"
+            )
+        })
+    }
 }
 
 /// Returns the ids of all forums here, by their keys in hex.

@@ -56,7 +56,7 @@ pub struct MoveOutArgs {
     /// The time zone of AtomJump's database, whose dates are local: a name (Europe/Berlin) or an offset (+02:00)
     #[arg(long, value_name = "ZONE", allow_hyphen_values = true, default_value = "UTC")]
     pub time_zone: Zone,
-    /// Also write private messages and closed forums, although AtomJump does not protect them well
+    /// Also write private messages and the forums that are not public, although AtomJump does not protect them well
     #[arg(long)]
     pub with_private: bool,
 }

@@ -138,7 +138,7 @@ fn next_steps(report: &MoveInReport) -> Vec<String> {
             "If the old chat is still running, stop it when you are ready, and run this again with a new dump",
         ),
         (true, "Then point the old host name to this server, or forward the old path to it"),
-        (true, "Tell people to log in again. They keep their passwords from the old server"),
+        (true, "Tell people to log in again. Those who had a password on the old server keep it"),
         (true, "After the last run, delete the dump and the work folder, which have private data"),
     ];
     let due = steps.into_iter().filter(|(is_due, _)| *is_due).map(|(_, step)| step.to_owned());
@@ -149,7 +149,7 @@ impl View for MoveInReport {
     fn text_within(&self, now_ms: u64, width: Width) -> String {
         let mut text = String::new();
         if self.dry_run {
-            text += "This is a dry run, so nothing has changed. The dump has:\n";
+            text += "This is a dry run, so nothing has changed, and no image was checked. The dump has:\n";
             text += &changes_text(&self.changes);
         } else if self.imported_earlier || self.rows.imported.is_none() {
             text += "An earlier run has imported this dump's forums and accounts, so none are added now.\n";
@@ -169,18 +169,18 @@ impl View for MoveInReport {
         let of_hubs = self.rows.left_out.iter().filter(|_| self.dry_run);
         let of_site = self.site.iter().flat_map(|site| &site.left_out);
         let left_out = of_hubs.chain(of_site).chain(&self.findings.left_out).map(named);
-        text += &section("Left out:", left_out.chain(self.images.iter().flat_map(images_left_out)), width);
+        let left_out =
+            section("Left out:", left_out.chain(self.images.iter().flat_map(images_left_out)), width);
 
         let warnings = self.findings.warnings.iter().map(named);
         if self.dry_run {
-            return text
-                + &section(
-                    "Warnings, at which a real run stops without --accept-warnings:",
-                    warnings,
-                    width,
-                );
+            // A warning comes first, because it can make the advice about what is left out wrong.
+            let heading = "Warnings, at which a real run stops without --accept-warnings:";
+            return text + &section(heading, warnings, width) + &left_out;
         }
-        text + &section("Accepted warnings:", warnings, width) + &section("Next:", next_steps(self), width)
+        text + &left_out
+            + &section("Accepted warnings:", warnings, width)
+            + &section("Next:", next_steps(self), width)
     }
 }
 
@@ -198,7 +198,7 @@ impl View for MoveOutReport {
         let left_out = [
             (!closed.is_empty() && !self.with_private).then(|| {
                 format!(
-                    "The {withheld} messages of closed forums, which are locked and empty there: {}",
+                    "The {withheld} messages of forums that are not public, which are locked and empty there: {}",
                     some_of(&closed)
                 )
             }),
@@ -213,11 +213,11 @@ impl View for MoveOutReport {
             Some(format!("Load the rows into an AtomJump database without forums or users: `cat {folder}/sql/*.sql | mariadb atomjump`")),
             Some(format!("Copy the files in {folder}/images/im into AtomJump's folder images/im")),
             (!closed.is_empty() && self.with_private)
-                .then(|| format!("Give the readers of closed forums their new passwords, which are in {folder}/passwords.txt")),
+                .then(|| format!("Give the readers of forums that are not public their new passwords, which are in {folder}/passwords.txt")),
             Some("Remove the chat from pages with a support desk or for members only, where AtomJump would open a public one".to_owned()),
         ];
         let warning = self.with_private.then(|| {
-            "AtomJump does not reliably keep strangers from private messages and closed forums. Let only people whom you trust reach that server"
+            "AtomJump does not reliably keep strangers from private messages and from forums with a password. Let only people whom you trust reach that server"
                 .to_owned()
         });
         text + &section("Left out:", left_out, width)

@@ -31,12 +31,13 @@ fn confined(&Census { short_of_trusted: short, confining, .. }: &Census) -> [Opt
     [
         (short > 0).then(|| {
             format!(
-                "{short} confined forums have fewer copies than others, because too few peers are trusted: back them up, add a hub with \
-                 an anchor, or run `hubctl confine allow PEER`"
+                "too few peers are trusted to keep the usual number of copies of {}: make backups, add a hub with an anchor, or run \
+                 `hubctl confine allow PEER`",
+                counted(short, "confined forum")
             )
         }),
         (confining > 0).then(|| {
-            format!("{confining} confined forums are still on untrusted peers; `hubctl plan` shows what they wait for")
+            format!("untrusted peers still hold {}; `hubctl plan` shows why", counted(confining, "confined forum"))
         }),
     ]
 }

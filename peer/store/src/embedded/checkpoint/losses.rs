@@ -8,7 +8,7 @@ use std::{
 };
 
 use loop_atomjump::import::why_useless;
-use loop_proto::{ids::ForumId, v1};
+use loop_proto::{ids::ForumId, v1, words::counted};
 
 use super::{
     super::{EmbeddedBackend, store::Snapshot},
@@ -50,9 +50,9 @@ impl LeftOut {
     pub fn describe(&self) -> String {
         let Self { forum, table, rows, line, reason, names: _ } = self;
         let what = match (forum, table) {
-            (Some(forum), _) => format!("{forum} with {rows} messages"),
-            (None, Some(table)) => format!("{rows} rows of {table}"),
-            (None, None) => format!("{rows} statements for other tables"),
+            (Some(forum), _) => format!("{forum} with {}", counted(rows, "message")),
+            (None, Some(table)) => format!("{} of {table}", counted(rows, "row")),
+            (None, None) => format!("{} for other tables", counted(rows, "statement")),
         };
         let from = line.map(|line| format!(", the first in line {line}")).unwrap_or_default();
         format!("{what}{from}: {reason}")

@@ -23,7 +23,7 @@ use super::{
 /// Warnings that are kept of one file. They contain names from the file, so their number needs a limit.
 const WARNINGS_MAX: usize = 100;
 
-const SESSIONS: &str = "sessions are the hubs' alone: people log in once more";
+const SESSIONS: &str = "sessions do not move, so people must log in again";
 const TWICE: &str = "the same person has subscribed to the same forum already";
 const EXPORT_AS_UTF8: &str = ": export the database again as UTF-8, in phpMyAdmin with the file's character set utf-8, or with \
                               mariadb-dump --default-character-set=utf8mb4; or name the file's encoding, such as \
