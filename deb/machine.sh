@@ -62,7 +62,7 @@ boot() {
         mv "$debian.new" "$debian"
     fi
 
-    mkdir "$1"
+    mkdir -p "$1"
     tar --extract --file "$debian" --directory "$1" --numeric-owner --exclude='./dev/*'
     echo "127.0.0.1 localhost $NAME" >"$1/etc/hosts"
     systemd-nspawn --quiet --directory="$1" --machine="loop-try-$$-${#machines[@]}" --boot "$2" --register=no --keep-unit \

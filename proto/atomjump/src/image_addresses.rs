@@ -8,6 +8,8 @@ use loop_proto::{
     v1,
 };
 
+use crate::plugin_markup::pictures_in;
+
 const QUOTES: [char; 2] = ['"', '\''];
 
 /// An attribute whose value is an address.
@@ -22,13 +24,25 @@ enum Attribute {
 /// Any other image may be another server's, and keeps its address.
 pub fn to_relative(markup: &str, stored: &[UploadName]) -> String {
     replace_addresses(markup, |attribute, address| {
-        let (name, size) = image_at(address).filter(|(name, _)| stored.binary_search(name).is_ok())?;
+        let (name, size) = stored_image_at(address, stored)?;
         let path = match attribute {
             Attribute::Src => name.path(size),
             Attribute::Href => name.best_path(),
         };
         Some(path.trim_start_matches('/').to_owned())
     })
+}
+
+/// Appends to a message's text the address of each `stored` image that only its markup has, so that [`to_absolute`] can find it.
+pub fn add_to_text(row: &mut v1::MessageStored, stored: &[UploadName]) {
+    for address in pictures_in(&row.html) {
+        if let Some((name, _)) = stored_image_at(&address, stored)
+            && base_url_in(&row.text, name).is_none()
+        {
+            let separator = if row.text.ends_with(' ') { "" } else { " " };
+            row.text.extend([separator, &address]);
+        }
+    }
 }
 
 /// Returns a message's markup, in which each image has the address that it has in the message's text.
@@ -61,9 +75,9 @@ fn attribute_opened_by(markup: &str) -> Option<Attribute> {
     }
 }
 
-fn image_at(address: &str) -> Option<(UploadName, Variant)> {
+fn stored_image_at(address: &str, stored: &[UploadName]) -> Option<(UploadName, Variant)> {
     let path = without_mount(address.split(['?', '#']).next()?)?;
-    UploadName::of_path(path)
+    UploadName::of_path(path).filter(|(name, _)| stored.binary_search(name).is_ok())
 }
 
 /// Returns what precedes `images/im` in the address of this image in a text.

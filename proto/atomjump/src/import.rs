@@ -119,7 +119,7 @@ pub fn sanitized(row: v1::MessageStored) -> Result<v1::MessageStored, &'static s
 }
 
 /// A message that is only a picture has its address only in the markup. So the address becomes its text before that is replaced.
-pub fn with_pictures_as_text(mut row: v1::MessageStored) -> v1::MessageStored {
+fn with_pictures_as_text(mut row: v1::MessageStored) -> v1::MessageStored {
     if Message::from_row(&row).text.trim().is_empty() {
         row.text += &Vec::from_iter(plugin_markup::pictures_in(&row.html)).join(" ");
     }

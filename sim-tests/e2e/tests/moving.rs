@@ -134,7 +134,8 @@ async fn a_server_moves_in_and_out_with_one_command_each() -> Result<()> {
     hub.done(&format!("{move_in} --images {dir}/images/im")).await?;
     let again = format!("move-in {dir}/server.sql --time-zone UTC --work-dir {dir}/other");
     assert_exit(&hub, &again, 7, "4 of the dump's forums have messages here already").await?;
-    assert_exit(&hub, &format!("{again} --dry-run"), 7, "name the --work-dir of its first run").await?;
+    let warning_first = "it would bring back erased accounts Left out:";
+    assert_exit(&hub, &format!("{again} --dry-run"), 1, warning_first).await?;
     for (image, stays) in [(PUBLIC, false), (WHISPERED, false), (IN_CLUB, true), (ANONYMOUS, true)] {
         assert_eq!(is_served(&hub, image).await?, stays, "{image}");
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use loop_peer_store::embedded::LeftOut;
-use loop_proto::v1;
+use loop_proto::{v1, words::counted};
 use serde::{Deserialize, Serialize};
 
 /// One thing that does not come over or stops applying.
@@ -35,9 +35,9 @@ impl Loss {
         let names: Vec<_> =
             merged.map(|account| format!("{} (user {})", account.email, account.user_id)).collect();
         let what = format!(
-            "{} rows of tbl_user: only the old passwords of these accounts. Each is merged with the one that has its address \
+            "{} of tbl_user: only the old passwords of these accounts. Each is merged with the one that has its address \
              here, whose password applies",
-            names.len()
+            counted(names.len(), "row")
         );
         (!names.is_empty()).then_some(Self { what, names })
     }

@@ -257,8 +257,8 @@ impl MoveIn<'_> {
         let warnings: String =
             plan.findings.warnings.iter().map(|warning| format!("\n- {warning}")).collect();
         Err(AdminError::Impossible(format!(
-            "nothing was imported, because the dump may be wrong, or may have been read wrongly. Correct it or the options, or add \
-             --accept-warnings:{warnings}"
+            "nothing was imported, because of these warnings. Correct the dump or the options. Add --accept-warnings only if none of \
+             them matters:{warnings}"
         )))
     }
 

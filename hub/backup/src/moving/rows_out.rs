@@ -2,12 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use loop_atomjump::{
-    image_addresses,
-    import::{is_shown, with_pictures_as_text},
-    post::is_note,
-    unreadable::is_ciphertext,
-};
+use loop_atomjump::{image_addresses, import::is_shown, post::is_note, unreadable::is_ciphertext};
 use loop_peer_store::zone::Zone;
 use loop_proto::{
     uploads::UploadName,
@@ -92,9 +87,7 @@ impl ForumFilter<'_> {
         let shown = UploadName::each_in(&message.text).chain(UploadName::each_in(&message.html));
         self.images.extend(shown.map(|(name, _)| name));
         // AtomJump's pages do not show the text. A later `move-in` needs it as it was typed, with the addresses of its images.
-        if UploadName::each_in(&message.html).next().is_some() {
-            message = with_pictures_as_text(message);
-        }
+        image_addresses::add_to_text(&mut message, self.stored_images);
         message.html = standalone_markup(&message.html, self.stored_images);
         message.author_name = with_character_references(&message.author_name);
         for address in [&mut message.author_address, &mut message.whisper_to_address] {
@@ -247,7 +240,7 @@ mod tests {
                 active: true,
                 status: v1::MessageStatus::Final.into(),
                 author_name: name.into(),
-                text: "🌹: look".into(),
+                text: "🌹: http://hub/images/im/upl7-1.jpg".into(),
                 html: html.into(),
                 ..Default::default()
             })
@@ -273,11 +266,13 @@ mod tests {
     #[test]
     fn a_picture_that_is_only_in_the_markup_can_move_in_again() {
         let html = "Ann:&nbsp;<img src='http://old/images/im/upl-5.jpg'> <em title='Reaction of 7'>❤ 1</em>";
-        let message = v1::MessageStored { text: "Ann: ".into(), html: html.into(), ..Default::default() };
+        for text in ["Ann: ", "Ann: look"] {
+            let message = v1::MessageStored { text: text.into(), html: html.into(), ..Default::default() };
+            let moved = ForumFilter { stored_images: &STORED, ..Default::default() }.take(message);
+            assert!(moved.html.contains("<img src='images/im/upl-5.jpg'>"), "{}", moved.html);
 
-        let moved = ForumFilter { stored_images: &STORED, ..Default::default() }.take(message);
-
-        assert!(moved.html.contains("<img src='images/im/upl-5.jpg'>"), "{}", moved.html);
-        assert_eq!(image_addresses::to_absolute(&moved), html);
+            let back = v1::MessageStored { html: image_addresses::to_absolute(&moved), ..moved };
+            assert_eq!(loop_atomjump::import::sanitized(back).unwrap().html, html);
+        }
     }
 }

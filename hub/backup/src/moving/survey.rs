@@ -34,7 +34,7 @@ impl Survey {
             format!(
                 "{count} of the dump's forums have messages here already, which another import has brought. To repeat a move, name the \
                  --work-dir of its first run, and delete nothing. If the dump is of another server, --accept-warnings skips these \
-                 forums. With the same server, that would bring back erased accounts"
+                 forums. Do not use it with the same server's dump, because it would bring back erased accounts"
             )
         })
     }

@@ -364,7 +364,7 @@ pub enum Command {
     /// It writes only what every visitor may read, and lists what it leaves out. Exit codes: 0 done, 6 some forums or images
     /// could not be read.
     MoveOut(MoveOutArgs),
-    /// Make the images of imported messages uploads, so that erasures reach them, and volunteers cannot read private ones
+    /// Turn the images of imported messages into uploads, so that erasures reach them, and volunteers cannot read private ones
     ///
     /// The images keep their addresses. Published files of the same names are removed.
     AdoptImages {

@@ -138,11 +138,10 @@ fn site_lines<'a>(site: &'a v1::SiteInfo, all_settings: Option<&v1::Settings>) -
         ("inbox", site.inbox.to_string()),
     ]);
     lines.extend(site.prefixes.iter().map(|prefix| ("prefix", prefix.clone())));
-    lines.extend(
-        site.keys
-            .iter()
-            .map(|key| ("key", format!("{key}  (secret: it signs the tokens of single sign-on)"))),
-    );
+    lines.extend(site.keys.iter().map(|key| ("key", key.clone())));
+    if !site.keys.is_empty() {
+        lines.push(("", "Keep the key secret, because it signs the tokens of single sign-on.".to_owned()));
+    }
     lines.push(("embed", site.embed.clone()));
     lines
 }

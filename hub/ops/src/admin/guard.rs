@@ -107,7 +107,7 @@ impl Gate {
         let shown = shown.as_bytes().strip_prefix(SCHEME.as_bytes()).unwrap_or_default();
         let no = || {
             let said = format!(
-                "this is not the hubs' admin token: check --admin-token and LOOP_HUBCTL_ADMIN_TOKEN, which override --data-dir; {WHERE}"
+                "this is not the hubs' admin token (in hubctl, --admin-token and LOOP_HUBCTL_ADMIN_TOKEN override --data-dir): {WHERE}"
             );
             Refused::Stranger(Status::unauthenticated(said))
         };

@@ -29,7 +29,8 @@ use crate::{BackendError, Digest, InstallError, Progress, Scope, zone::Zone};
 
 const NO_FORUM_ROW: &str = "tbl_layer has no row of their forum";
 const IN_NO_FORUM: &str = "no imported forum has a message or a subscription of these users";
-const ADDRESS_TAKEN: &str = "no imported forum has a message or a subscription of these users, and another account has their address, whatever its case";
+const ADDRESS_TAKEN: &str =
+    "these users are in no imported forum, and another account has their address, whatever its case";
 
 /// A forum that was taken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -245,7 +245,7 @@ mod tests {
         let cases = [
             ("enm_confirmed is none of", "user 6"),
             ("no row of their forum", "forum 9"),
-            ("no forum that was taken", "mentioned@example.org (user 8)"),
+            ("a subscription of these users", "mentioned@example.org (user 8)"),
             ("another account has their address", "BOB@example.org (user 1)"),
             ("there is nothing in them", "Empty (forum 2)"),
             ("who have no account", "user 5"),
