@@ -13,8 +13,8 @@ import { peakMibOf, run, start, startStandalone, timed } from './processes.mjs';
 
 /** The second of these steps ends at a tenth of the messages. The first is not typical, because it creates the forums. */
 const STEPS = 20;
-/** A hub that keeps slowing its writers down would need hours for all steps. */
-const STEP_MS_MAX = 120_000;
+/** A step may take this long for each post. A hub that keeps slowing its writers down would need hours for all steps. */
+const POST_MS_MAX = 2.5;
 
 /**
  * @param {Hub} hub
@@ -24,13 +24,15 @@ const STEP_MS_MAX = 120_000;
  */
 async function fill(hub, data, ledger, total) {
   const steps = [];
+  // A tiny run gets two minutes for a step all the same, because its first one creates the forums.
+  const stepMsMax = Math.max(120_000, (POST_MS_MAX * total) / STEPS);
   let slowed = 0;
   const onSlowDown = () => {
     slowed += 1;
   };
   while (ledger.count < total) {
     const posting = ledger.fill([hub.port], ledger.count + total / STEPS, { onSlowDown });
-    const [ms, waits] = await timed(() => Promise.race([posting, sleep(STEP_MS_MAX, null, { ref: false })]));
+    const [ms, waits] = await timed(() => Promise.race([posting, sleep(stepMsMax, null, { ref: false })]));
     const [, peakMib] = hub.memory();
     console.log(`${ledger.count} messages: ${ms} ms, ${peakMib} MiB, ${slowed} requests told to wait so far`);
     assert.ok(waits, 'the hub takes posts too slowly to be filled');
