@@ -1,10 +1,11 @@
 // Ann and Ben, on two hubs, format text, mention, reply, edit and react. Each sees what the other does.
 import assert from 'node:assert/strict';
+import { ON_TOOLBAR } from './people.mjs';
 
 /** Presses a button of a message's toolbar. */
 export async function act(someone, words, action) {
   await someone.pointsAt(words);
-  await someone.item(words).locator(`#actions .${action}`).click();
+  await someone.item(words).locator(`#actions .${action}`).click(ON_TOOLBAR);
 }
 
 /** Ben writes, and Ann answers. The words differ by `round`. */
@@ -98,7 +99,7 @@ export default async (person) => {
   await ben.comesToFront();
   await ben.item('you are welcome').locator('.quote').filter({ hasText: 'thanks' }).click();
   await ben.place.locator('#messages > li:focus').filter({ hasText: 'thanks' }).hover();
-  await ben.place.locator('#actions .delete').dblclick();
+  await ben.place.locator('#actions .delete').dblclick(ON_TOOLBAR);
   await ben.item('you are welcome').scrollIntoViewIfNeeded();
   await ben.item('you are welcome').locator('.quote').filter({ hasText: 'not available' }).waitFor();
 };

@@ -6,6 +6,7 @@ import { FIREFOX } from './people.mjs';
 export async function downloaded(page, start) {
   // Firefox's driver does not report downloads, so there the file is read before it is saved.
   await page.evaluate(() => {
+    window.saved = null;
     const real = URL.createObjectURL;
     URL.createObjectURL = (blob) => real(window.saved = blob);
   });

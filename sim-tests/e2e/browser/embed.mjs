@@ -7,7 +7,7 @@ const line = (name, more = '') => `<script src="${hubs[0]}/embed.js" data-forum=
 export default async (person, { forum }) => {
   const [ann, ben] = [await person('Ann'), await person('Ben')];
   const page = `<html lang="en"><title>Shop</title><style>button, section { display: none }</style><h1>Shop</h1>
-    <script>window.before = Object.getOwnPropertyNames(window).length;</script>
+    <script>window.before = ['before', ...Object.getOwnPropertyNames(window)];</script>
     ${line(forum, 'data-title="Ask us"').repeat(2)}${line(`${forum}_2`, 'data-position="bottom-left" data-open')}`;
   await ann.visits(page);
   const chats = ann.page.locator('[data-loop-chat]');
@@ -35,8 +35,9 @@ export default async (person, { forum }) => {
   await ann.page.reload();
   await mine.locator('.opener').click();
   await ann.place.locator('#messages .mine').filter({ hasText: 'from the shop' }).waitFor();
-  const left = await ann.page.evaluate(() => [Object.getOwnPropertyNames(window).length - window.before - 1, document.cookie]);
-  assert.deepEqual(left, [0, ''], 'no name and no cookie in the page');
+  const [names, cookie] = await ann.page.evaluate(() => [Object.getOwnPropertyNames(window).filter((name) => !window.before.includes(name)), document.cookie]);
+  // Firefox's driver adds names of its own.
+  assert.deepEqual([names.filter((name) => !name.startsWith('__pw')), cookie], [[], ''], 'no name and no cookie in the page');
 
   await ann.page.evaluate(() => document.querySelectorAll('script[src]').forEach((one) => one.remove()));
   await chats.first().waitFor({ state: 'detached' });

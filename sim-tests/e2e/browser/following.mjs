@@ -45,6 +45,7 @@ async function openShop() {
 
 /** Loads a page, and waits until its chat knows its visitor. Only with `clicks` does the chat have to be opened. */
 async function goes(someone, url, clicks = false) {
+  await someone.comesToFront();
   await someone.page.goto(url);
   if (clicks) {
     await someone.page.locator('.opener').click();
@@ -89,7 +90,7 @@ export default async (person) => {
   const logsInToShop = (someone, sub) => someone.page.evaluate((value) => { document.cookie = `customer=${value}`; }, sub);
 
   await goes(ann, `${origin}/product.php?id=42&secret=1`, true);
-  await ann.place.locator('#guest-name').fill('Ann');
+  await ann.place.locator('#guest-name').pressSequentially('Ann');
   await isFine(ann, 'guest-name');
   await ann.place.locator('#guest-name').press('Enter');
   await ann.say('In stock?');

@@ -4,7 +4,6 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { createInterface } from 'node:readline';
-import { firefox } from 'playwright-core';
 import { launch } from './chromium.mjs';
 
 // Names the program, for `make browsers`. It is driven by WebDriver BiDi, so any build will do.
@@ -15,6 +14,8 @@ const PREFERENCES = {
   // Scrollbars take no room, as on phones and in headless Chromium.
   'ui.useOverlayScrollbars': 1,
 };
+/** Firefox's driver scrolls before each click, which would take a message from under the pointer and hide its toolbar. */
+export const ON_TOOLBAR = FIREFOX ? { scroll: 'none' } : {};
 // Pages that pass pictures to one another are on this machine.
 const FLAGS = ['--allow-loopback-in-peer-connection'];
 
@@ -48,15 +49,19 @@ export async function please(wish) {
   await once(answers, 'line');
 }
 
+/** Playwright 1.65 and later send `emulation.setMediaFeaturesOverride`, which Debian's Firefox ESR 153 refuses. So this uses 1.64. */
+async function launchFirefox() {
+  const { firefox } = await import('playwright-for-firefox');
+  return firefox.launch({ channel: 'moz-firefox', executablePath: FIREFOX, firefoxUserPrefs: PREFERENCES });
+}
+
 /**
  * Tells stories with one browser, each in a forum of its own, whose name ends with the story's. `steps` follow one another; the stories
  * of one are told two at a time.
  */
 export async function tellAll(steps) {
   assert.ok(hubs.length >= 3 && FORUMS, 'LOOP_HUBS names three hubs and LOOP_FORUM a forum');
-  const browser = FIREFOX
-    ? await firefox.launch({ channel: 'moz-firefox', executablePath: FIREFOX, firefoxUserPrefs: PREFERENCES })
-    : await launch(FLAGS);
+  const browser = FIREFOX ? await launchFirefox() : await launch(FLAGS);
   try {
     for (const names of steps) {
       const left = [...names];

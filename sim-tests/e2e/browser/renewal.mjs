@@ -2,7 +2,7 @@
 // chat stays closed.
 import assert from 'node:assert/strict';
 import { clientOf } from './api.mjs';
-import { hubs, please } from './people.mjs';
+import { FIREFOX, hubs, please } from './people.mjs';
 import { token } from './site.mjs';
 
 const DAY_S = 86_400;
@@ -37,7 +37,9 @@ export default async (person) => {
   await ann.fills('my draft');
   await field.evaluate((entry) => { entry.dataset.mark = 'same'; });
   const fresh = tokenOf(club, 'Ann', 1000);
-  await Promise.all([ann.page.waitForResponse((answer) => answer.request().postData()?.includes(fresh) && answer.ok()), getsToken(ann, fresh)]);
+  // Firefox's driver cannot read the bodies of requests.
+  const hasFresh = (request) => (FIREFOX ? request.url().includes('/api/v1/site') : request.postData()?.includes(fresh));
+  await Promise.all([ann.page.waitForResponse((answer) => hasFresh(answer.request()) && answer.ok()), getsToken(ann, fresh)]);
   await bob.fills('not as a guest');
   assert.equal(await field.getAttribute('data-mark'), 'same');
 
@@ -72,7 +74,10 @@ export default async (person) => {
   await cai.page.addInitScript((dayMs) => {
     const { now } = Date;
     Date.now = () => now() + dayMs;
-    sessionStorage.clear();
+    // A blank page has no storage in Firefox.
+    if (location.protocol === 'http:') {
+      sessionStorage.clear();
+    }
   }, 1000 * DAY_S);
   await cai.visits(pageOf(desk, 'Cai', DAY_S));
   await cai.page.locator('.badge').getByText('1').waitFor();

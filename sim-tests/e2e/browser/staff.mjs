@@ -64,10 +64,15 @@ export default async (person, { email }) => {
   await page.locator('.inbox-item').filter({ hasText: 'see https://ben.example' }).waitFor();
   assert.deepEqual(await faults(ann), []);
   assert.equal(await ben.place.locator('#inbox-open').isVisible(), false);
+  // She closes the dialog before the hub has answered, and it stays closed.
+  const release = await ann.holdsBack(/\/api\/v1\/site/);
   await press('Approve');
+  await page.locator('#moderation-close').click();
+  release();
+  await page.locator('.inbox-item').waitFor({ state: 'detached' });
+  assert.equal(await page.locator('#moderation').isVisible(), false);
   await ben.sees('ben.example');
   await Promise.all([ben.place.locator('#waiting'), page.locator('#inbox-open')].map((one) => one.waitFor({ state: 'hidden' })));
-  await page.locator('#moderation-close').click();
 
   // Nobody bans all robots without being told so, and no name keeps its author from being banned.
   const form = new URLSearchParams({ action: 'ssshout', cs: '21633478', remoteapp: 'true', passcode: forum, message: 'I am a crawler' });

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { faults } from './accessible.mjs';
 import { act } from './conversation.mjs';
-import { hubs, PATIENCE } from './people.mjs';
+import { hubs, ON_TOOLBAR, PATIENCE } from './people.mjs';
 import { Program } from './program.mjs';
 
 /** Repeats a check until it passes. After the usual patience, its last error counts. */
@@ -61,7 +61,7 @@ export async function edits(someone, message, text) {
 export async function deletes(someone, message) {
   await someone.pointsAt(message);
   // The second press confirms the first.
-  await someone.item(message).locator('#actions .delete').dblclick();
+  await someone.item(message).locator('#actions .delete').dblclick(ON_TOOLBAR);
 }
 
 /** Adds a thumb to a message, or takes it back. */

@@ -49,19 +49,35 @@ export function labelModeration(control, message) {
 }
 
 /**
+ * Sets what the dialog shows, and does not open it: its reader may have closed it while a request was under way.
  * @param {string} title
  * @param {string} excerpt
  * @param {string[]} parts The ids of the fields to show.
  * @param {HTMLElement[]} controls
  */
-function open(title, excerpt, parts, controls) {
+function fill(title, excerpt, parts, controls) {
   byId('moderation-title').textContent = title;
   byId('moderation-excerpt').textContent = excerpt;
   ['ban-fields', 'report-fields'].forEach((id) => { byId(id).hidden = !parts.includes(id); });
   choices.replaceChildren(...controls);
   say(said, '');
+}
+
+function open() {
   if (!dialog.open) {
     dialog.showModal();
+  }
+}
+
+/**
+ * Says how a request has ended. An error opens the dialog again, so that nobody misses it.
+ * @param {string} error
+ * @param {string} success The name of the text that is shown if there is no error.
+ */
+function conclude(error, success) {
+  say(said, error || text(success), Boolean(error));
+  if (error) {
+    open();
   }
 }
 
@@ -76,13 +92,13 @@ function choice(name, action, undo = () => []) {
     say(said, text('saving'));
     const { reply, error } = await site.act(action());
     if (!error) {
-      open(byId('moderation-title').textContent ?? '', '', [], undo());
+      fill(byId('moderation-title').textContent ?? '', '', [], undo());
       byId('moderation-close').focus();
       if (name.includes('delete')) {
         deleted.emit();
       }
     }
-    say(said, error || text(reply.pending ? 'still-deleting' : name === 'report' ? 'reported' : 'done'), Boolean(error));
+    conclude(error, reply?.pending ? 'still-deleting' : name === 'report' ? 'reported' : 'done');
   }, text(name));
   return control;
 }
@@ -149,7 +165,8 @@ export async function moderate(message) {
   if (fields.includes('ban-fields')) {
     await showCovered(message.author.user);
   }
-  open(nameOf(message.author), excerptOf(message), fields, site.isStaff() ? staffChoices(message) : visitorChoices(message));
+  fill(nameOf(message.author), excerptOf(message), fields, site.isStaff() ? staffChoices(message) : visitorChoices(message));
+  open();
 }
 
 async function showBans() {
@@ -167,7 +184,8 @@ async function showBans() {
   const rows = bans.map(({ user_id: user, name }) => (
     h('div', { className: 'line' }, h('bdi', {}, nameOf({ shown: name || 'Anon 0', user })), choice('unban', () => ({ unban: { user_id: user } })))
   ));
-  open(text('banned-people'), rows.length ? '' : text('nobody-banned'), [], rows);
+  fill(text('banned-people'), rows.length ? '' : text('nobody-banned'), [], rows);
+  open();
 }
 
 /** @param {InboxItem} item */
@@ -175,8 +193,9 @@ function renderInboxItem({ id, kind, user_id: user, author, private: isPrivate, 
   /** @type {(name: string, action: object) => HTMLElement} */
   const decision = (name, action) => button(name, async () => {
     const { error } = await site.act(action);
-    await showInbox();
-    say(said, error || text('done'), Boolean(error));
+    await loadInbox();
+    byId('moderation-close').focus();
+    conclude(error, 'done');
   }, text(name));
   const decisions = kind === 'held' ? [decision('approve', { approve: { id } }), decision('discard', { dismiss: { id } })] : [decision('dismiss', { dismiss: { id } })];
   const label = kind === 'private' ? '' : text(kind === 'held' ? 'for-approval' : 'was-reported');
@@ -187,13 +206,18 @@ function renderInboxItem({ id, kind, user_id: user, author, private: isPrivate, 
 }
 
 /** The newest items of the whole site. The site's own page has the others, and more ways to deal with them. */
-async function showInbox() {
+async function loadInbox() {
   const { reply, error } = await site.ask({ list_inbox: {} });
   const items = (reply?.inbox ?? []).map(renderInboxItem);
   const manage = h('a', { href: site.managePage(), target: '_blank', rel: 'noopener' }, text('manage-site'));
-  open(text('moderation'), items.length || error ? '' : text('inbox-empty'), [], [...items, manage]);
-  byId('moderation-close').focus();
+  fill(text('moderation'), items.length || error ? '' : text('inbox-empty'), [], [...items, manage]);
   say(said, error, true);
+}
+
+async function showInbox() {
+  await loadInbox();
+  open();
+  byId('moderation-close').focus();
 }
 
 function showSlowMode() {
