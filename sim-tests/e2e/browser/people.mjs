@@ -13,6 +13,8 @@ const PREFERENCES = {
   'fission.webContentIsolationStrategy': 0,
   // Scrollbars take no room, as on phones and in headless Chromium.
   'ui.useOverlayScrollbars': 1,
+  // Its driver does not notice a page that comes from the back/forward cache.
+  'browser.sessionhistory.max_total_viewers': 0,
 };
 /** Firefox's driver scrolls before each click, which would take a message from under the pointer and hide its toolbar. */
 export const ON_TOOLBAR = FIREFOX ? { scroll: 'none' } : {};

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { faults } from './accessible.mjs';
 import { PASSWORD } from './api.mjs';
-import { hubs, Person } from './people.mjs';
+import { FIREFOX, hubs, Person } from './people.mjs';
 import { Program } from './program.mjs';
 
 const PHONE = { width: 390, height: 700 };
@@ -78,10 +78,11 @@ async function serverIsAway(ben, forum) {
   await notice.waitFor({ state: 'hidden' });
 
   // The widget's own retries would hide a button that does nothing, so they never come.
-  await page.evaluate(() => {
+  // Firefox does not report a failed frame, so there the notice needs the first retry, after six seconds.
+  await page.evaluate((longestMs) => {
     const { setTimeout } = window;
-    window.setTimeout = (action, ms, ...values) => (ms > 5000 ? 0 : setTimeout(action, ms, ...values));
-  });
+    window.setTimeout = (action, ms, ...values) => (ms > longestMs ? 0 : setTimeout(action, ms, ...values));
+  }, FIREFOX ? 6000 : 5000);
   await page.locator('.opener').click();
   await notice.waitFor();
   await page.unroute(CHAT_PAGE);
