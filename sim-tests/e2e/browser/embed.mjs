@@ -37,7 +37,7 @@ export default async (person, { forum }) => {
   await ann.place.locator('#messages .mine').filter({ hasText: 'from the shop' }).waitFor();
   const [names, cookie] = await ann.page.evaluate(() => [Object.getOwnPropertyNames(window).filter((name) => !window.before.includes(name)), document.cookie]);
   // Firefox's driver adds names of its own.
-  assert.deepEqual([names.filter((name) => !name.startsWith('__pw')), cookie], [[], ''], 'no name and no cookie in the page');
+  assert.deepEqual([names.filter((name) => !(FIREFOX && name.startsWith('__pw'))), cookie], [[], ''], 'no name and no cookie in the page');
 
   await ann.page.evaluate(() => document.querySelectorAll('script[src]').forEach((one) => one.remove()));
   await chats.first().waitFor({ state: 'detached' });

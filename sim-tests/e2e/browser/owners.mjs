@@ -21,7 +21,7 @@ export default async (person, { email }) => {
   await ben.place.locator('#to-owners').click();
   await ben.say('for the owners only');
   await ann.sees('for the owners only');
-  assert.match(await ann.item('for the owners').locator('.private').innerText(), /only for .?the team/);
+  assert.match(await ann.item('for the owners').locator('.private').textContent(), /only for \u2068the team/);
   await ben.place.locator('#whisper-cancel').click();
   await ben.say(CODE);
   await cleo.sees(CODE);

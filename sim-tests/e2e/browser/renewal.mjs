@@ -37,7 +37,7 @@ export default async (person) => {
   await ann.fills('my draft');
   await field.evaluate((entry) => { entry.dataset.mark = 'same'; });
   const fresh = tokenOf(club, 'Ann', 1000);
-  // Firefox's driver cannot read the bodies of requests.
+  // Firefox's driver cannot read the bodies of requests, so there any call in the site counts.
   const hasFresh = (request) => (FIREFOX ? request.url().includes('/api/v1/site') : request.postData()?.includes(fresh));
   await Promise.all([ann.page.waitForResponse((answer) => hasFresh(answer.request()) && answer.ok()), getsToken(ann, fresh)]);
   await bob.fills('not as a guest');

@@ -79,8 +79,16 @@ export default async (person, { email }) => {
   await (await fetch(`${hubs[1]}/index.php`, { method: 'POST', body: form, headers: { 'user-agent': 'Googlebot/2.1' } })).text();
   await act(ann, 'I am a crawler', 'moderate');
   assert.deepEqual(await page.locator('#moderation-choices button').allTextContents(), ['Ban all robots', 'Delete the messages of all robots', 'Delete this message', 'Pin this message']);
+  // The answer comes when she has opened the dialog anew, and leaves it alone.
+  const releasePin = await ann.holdsBack(/\/api\/v1\/site/);
   await press('Pin this message');
-  await ben.place.locator('#pinned').filter({ hasText: 'I am a crawler' }).waitFor();
+  await page.locator('#moderation-close').click();
+  await act(ann, 'I am a crawler', 'moderate');
+  await page.locator('#moderation').waitFor();
+  releasePin();
+  await Promise.all([ann, ben].map(({ place }) => place.locator('#pinned').filter({ hasText: 'I am a crawler' }).waitFor()));
+  assert.equal(await page.locator('#moderation-said').textContent(), '');
+  await page.locator('#moderation-choices').getByText('Delete this message').waitFor();
   await page.locator('#moderation-close').click();
   const tom = await Program.arrive(hubs[2], forum);
   await tom.says('an insult', { name: TOM });

@@ -31,6 +31,8 @@ const length = Object.assign(document.createElement('select'), { id: 'ban-length
 
 /** @type {number[]} These users may be the same person as the author whom the dialog is about. */
 let aliases = [];
+/** This counts how often the dialog has been opened, so that a late answer is not taken for that of a later request. */
+let openings = 0;
 /** This says why the previous run has ended, until the visitor writes. */
 let farewell = person.handover.isInSettings ? '' : person.handover.said;
 
@@ -64,21 +66,35 @@ function fill(title, excerpt, parts, controls) {
 }
 
 function open() {
+  openings += 1;
   if (!dialog.open) {
     dialog.showModal();
   }
 }
 
-/**
- * Says how a request has ended. An error opens the dialog again, so that nobody misses it.
- * @param {string} error
- * @param {string} success The name of the text that is shown if there is no error.
- */
-function conclude(error, success) {
-  say(said, error || text(success), Boolean(error));
-  if (error) {
-    open();
-  }
+/** Notes that a request begins. Before its answer comes, the reader may close the dialog, or open it for something else. */
+function beginRequest() {
+  const opening = openings;
+  const title = byId('moderation-title').textContent ?? '';
+  const isCurrent = () => opening === openings;
+  /**
+   * Says how the request has ended. An error or an unfinished deletion opens the dialog again, so that nobody misses it.
+   * @param {string} error
+   * @param {string} success The name of the text that is shown if there is no error.
+   */
+  const conclude = (error, success) => {
+    const sentence = error || text(success);
+    const mustBeSeen = Boolean(error) || success === 'still-deleting';
+    if (isCurrent() || mustBeSeen) {
+      say(said, isCurrent() ? sentence : `${title}: ${sentence}`, Boolean(error));
+    }
+    if (mustBeSeen && !dialog.open) {
+      dialog.showModal();
+      // On the button that closes the dialog, the next space of somebody who is typing would dismiss it.
+      said.focus();
+    }
+  };
+  return { title, isCurrent, conclude };
 }
 
 /**
@@ -89,14 +105,15 @@ function conclude(error, success) {
  */
 function choice(name, action, undo = () => []) {
   const control = button(name, async () => {
+    const { title, isCurrent, conclude } = beginRequest();
     say(said, text('saving'));
     const { reply, error } = await site.act(action());
-    if (!error) {
-      fill(byId('moderation-title').textContent ?? '', '', [], undo());
+    if (!error && isCurrent()) {
+      fill(title, '', [], undo());
       byId('moderation-close').focus();
-      if (name.includes('delete')) {
-        deleted.emit();
-      }
+    }
+    if (!error && name.includes('delete')) {
+      deleted.emit();
     }
     conclude(error, reply?.pending ? 'still-deleting' : name === 'report' ? 'reported' : 'done');
   }, text(name));
@@ -192,10 +209,14 @@ async function showBans() {
 function renderInboxItem({ id, kind, user_id: user, author, private: isPrivate, recipient, text: words = '' }) {
   /** @type {(name: string, action: object) => HTMLElement} */
   const decision = (name, action) => button(name, async () => {
+    const { isCurrent, conclude } = beginRequest();
     const { error } = await site.act(action);
-    await loadInbox();
-    byId('moderation-close').focus();
-    conclude(error, 'done');
+    const listed = await site.ask({ list_inbox: {} });
+    if (isCurrent()) {
+      fillInbox(listed);
+      byId('moderation-close').focus();
+    }
+    conclude(error || listed.error, 'done');
   }, text(name));
   const decisions = kind === 'held' ? [decision('approve', { approve: { id } }), decision('discard', { dismiss: { id } })] : [decision('dismiss', { dismiss: { id } })];
   const label = kind === 'private' ? '' : text(kind === 'held' ? 'for-approval' : 'was-reported');
@@ -205,9 +226,11 @@ function renderInboxItem({ id, kind, user_id: user, author, private: isPrivate, 
   return h('div', { className: 'inbox-item' }, h('p', {}, label, ' ', audience), quote, h('div', { className: 'line' }, ...decisions));
 }
 
-/** The newest items of the whole site. The site's own page has the others, and more ways to deal with them. */
-async function loadInbox() {
-  const { reply, error } = await site.ask({ list_inbox: {} });
+/**
+ * Shows the newest items of the whole site. The site's own page has the others, and more ways to deal with them.
+ * @param {{ reply?: { inbox?: InboxItem[] }, error: string }} listed
+ */
+function fillInbox({ reply, error }) {
   const items = (reply?.inbox ?? []).map(renderInboxItem);
   const manage = h('a', { href: site.managePage(), target: '_blank', rel: 'noopener' }, text('manage-site'));
   fill(text('moderation'), items.length || error ? '' : text('inbox-empty'), [], [...items, manage]);
@@ -215,7 +238,7 @@ async function loadInbox() {
 }
 
 async function showInbox() {
-  await loadInbox();
+  fillInbox(await site.ask({ list_inbox: {} }));
   open();
   byId('moderation-close').focus();
 }
@@ -270,6 +293,7 @@ function showStatus() {
 }
 
 export function startModeration() {
+  said.tabIndex = -1;
   length.append(new Option(text('for-good'), '0'), ...BAN_SECONDS.map((seconds) => new Option(durationOf(seconds, page.language), String(seconds))));
   byId('ban-fields').firstElementChild?.after(length);
   byId('moderation-close').addEventListener('click', () => dialog.close());

@@ -88,7 +88,7 @@ async fn answer(
     }
     match answered {
         Ok(answer) if answer.status == 404 => None,
-        Ok(answer) => Some(Some(answer.body).filter(|_| answer.status < 400)),
+        Ok(answer) => Some((answer.status < 400).then_some(answer.body)),
         Err(unanswered) => {
             tracing::debug!(trouble = %unanswered.trouble, "a plugin's script has not answered");
             unanswered.is_asked.then_some(None)

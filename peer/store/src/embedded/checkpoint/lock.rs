@@ -10,7 +10,7 @@ use loop_proto::v1::{self, fact::Kind};
 
 use super::{decrypt::decrypt_checkpoint, export::open, format::LOCK};
 
-/// Replaces the file by one with or without the [`LOCK`], and gives `header` its size and hash. Other links to the file keep the old one.
+/// Replaces the file by one with or without the `LOCK`, and gives `header` its size and hash. Other links to the file keep the old one.
 pub fn set_checkpoint_lock(
     file: &Path,
     header: &mut v1::CheckpointHeader,
