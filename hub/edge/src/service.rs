@@ -460,6 +460,7 @@ impl Edge {
     }
 
     /// What was sent, and a slot for its answer. In this order: whoever sends slowly keeps no place from others.
+    #[expect(clippy::result_large_err, reason = "the error is the response itself")]
     async fn asked(
         &self,
         parts: &Parts,
@@ -471,6 +472,7 @@ impl Edge {
         Ok((form, self.slots.take(wanted).ok_or_else(answer::crowded)?))
     }
 
+    #[expect(clippy::result_large_err, reason = "the error is the response itself")]
     async fn form(
         &self,
         parts: &Parts,

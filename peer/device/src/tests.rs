@@ -211,8 +211,7 @@ impl Lab {
     }
 
     fn ban_creator(&self) {
-        let mut banned = Standing::default();
-        banned.is_banned = true;
+        let banned = Standing { is_banned: true, ..Standing::default() };
         let notices = [Notice::Device(self.devices[0].keys.id(), banned)];
         self.devices[1..].iter().for_each(|device| device.hubs.circle().hear_from(None, &notices));
     }

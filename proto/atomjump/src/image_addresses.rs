@@ -67,11 +67,13 @@ fn replace_addresses(markup: &str, replacement: impl Fn(Attribute, &str) -> Opti
 
 /// Returns the attribute whose opening quote ends this markup.
 fn attribute_opened_by(markup: &str) -> Option<Attribute> {
-    let (_, name) = markup.strip_suffix(QUOTES)?.strip_suffix('=')?.rsplit_once(' ')?;
-    match name {
-        "src" => Some(Attribute::Src),
-        "href" => Some(Attribute::Href),
-        _ => None,
+    let before_quote = markup.strip_suffix(QUOTES)?;
+    if before_quote.ends_with(" src=") {
+        Some(Attribute::Src)
+    } else if before_quote.ends_with(" href=") {
+        Some(Attribute::Href)
+    } else {
+        None
     }
 }
 

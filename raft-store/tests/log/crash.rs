@@ -179,7 +179,7 @@ fn plain_sled(dir: &Path, seed: u64) {
         fs::File::open(file.unwrap().path()).unwrap().sync_all().unwrap();
     }
     fs::File::open(dir).unwrap().sync_all().unwrap();
-    for step in 1u64.. {
+    for step in 1..=u64::MAX {
         db.insert(step.to_be_bytes(), vec![seed as u8; 300]).unwrap();
         db.flush().unwrap();
         acknowledge(step);

@@ -75,7 +75,7 @@ pub struct Claim {
 
 impl Claim {
     /// What somebody signs who votes for `candidate`: it counts for nobody else, in no other room and epoch, and after no other host.
-    pub fn to_sign(&self, candidate: &DeviceId) -> Vec<u8> {
+    pub fn to_sign(self, candidate: &DeviceId) -> Vec<u8> {
         let epochs = [self.after.epoch.to_be_bytes(), self.epoch.to_be_bytes()].concat();
         [b"loop-device votes\0".as_slice(), &self.room.0, &self.after.host.0, &candidate.0, &epochs].concat()
     }

@@ -258,8 +258,8 @@ impl Replay {
             let general = capture.param("general").unwrap_or_default();
             self.world.open_forum(id, name.unwrap_or_default().as_bytes(), general.as_bytes(), now);
         }
-        let made = Some(self.user_of(capture)).filter(|_| !self.world.sessions.contains_key(&session_id));
-        let made = made.filter(|_| !session_id.is_empty());
+        let is_new = !session_id.is_empty() && !self.world.sessions.contains_key(&session_id);
+        let made = is_new.then_some(self.user_of(capture));
         if let Some(user) = made {
             self.world.begin_session(&session_id, user, now);
         }
