@@ -622,6 +622,11 @@ mod tests {
         let (mut engine, _) = SledEngine::open(temp.path(), 1 << 20).unwrap();
         for index in 0..6200 {
             engine.append(&[Record { index, bytes: vec![7; 3900].into() }]).unwrap();
+            // A hub syncs after each group of entries. Without that, a stalled disk leaves sled's cleaner
+            // with a backlog of old pages, all of which it reads into the cache.
+            if index % 100 == 0 {
+                engine.sync().unwrap();
+            }
         }
         engine.sync().unwrap();
         assert!(uncached_mb(&engine) >= 14);
