@@ -104,7 +104,7 @@ lint: ## Run linters and type checkers on new files; scripts/lint says which are
 	@scripts/install-tools.sh test
 	@scripts/lint
 
-verify: ## Run all that CI runs, and check formatting, clippy, licences, documentation and jemalloc
+verify: ## Run all that CI runs, and check formatting, clippy, licences, documentation, an upgrade and jemalloc
 	@scripts/install-tools.sh verify
 	cargo fmt --all --check
 	cargo clippy --locked --workspace --lib --bins -- -D warnings
@@ -114,6 +114,7 @@ verify: ## Run all that CI runs, and check formatting, clippy, licences, documen
 	deb/check --lintian
 	RUSTDOCFLAGS="-D warnings --cfg tokio_unstable" cargo doc --locked --workspace --no-deps --quiet
 	CARGO_TARGET_DIR=$(abspath $(TARGET)) .ci/run
+	@$(MAKE) --no-print-directory upgrade
 	@$(MAKE) --no-print-directory allocator
 
 fix: ## Format, apply clippy's fixes, and regenerate the pages of options and promises
