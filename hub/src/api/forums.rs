@@ -6,8 +6,8 @@ use futures::future::BoxFuture;
 use loop_atomjump::Answer;
 use loop_hub_chat::sites::Sites;
 use loop_hub_edge::gateway::{
-    AccountRequest, CallError, FollowedLink, Forums, Identified, LinkOutcome, MessageError, Read, Reply,
-    Script, Sent, SiteCall, SiteError, SiteQuery, write::Write,
+    AccountAction, AccountRequest, CallError, FollowedLink, Forums, Identified, LinkOutcome, MessageError,
+    Read, Reply, Script, Sent, SiteCall, SiteError, SiteQuery, write::Write,
 };
 use loop_proto::{bots::BotToken, v1};
 use tokio::time::Instant;
@@ -49,6 +49,9 @@ impl Forums for HubGateway {
             let own_session = request.asker.client.session_id.clone();
             let routed = async {
                 self.limits.charge_account(&request)?;
+                if matches!(request.action, AccountAction::LogOut | AccountAction::LogOutByKey(_)) {
+                    self.charge_site_search(request.asker.client.address)?;
+                }
                 self.calls.route_account(&mut request, deadline).await
             };
             match routed.await {

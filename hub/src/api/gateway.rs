@@ -1,6 +1,6 @@
 //! The hub as its HTTP server sees it.
 
-use std::{sync::Arc, time::Duration};
+use std::{net::IpAddr, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
@@ -83,6 +83,11 @@ impl HubGateway {
             }
         });
         invitation
+    }
+
+    /// Takes the cost of trying every site for the sessions that a browser has resumed, or refuses that.
+    pub(super) fn charge_site_search(&self, from: IpAddr) -> Result<(), CallError> {
+        self.limits.charge_sites(from, self.log.read(|state| state.sites().all().len()))
     }
 
     /// Serves what somebody wants to see, and has the database show that.

@@ -123,9 +123,14 @@ impl HubGateway {
         if !is_fresh {
             self.log.fresh(deadline).await?;
         }
-        // Without a forum, each site is tried for a resumed session.
-        let pay =
-            || if asker.forum.is_some() { self.limits.read(asker) } else { self.limits.read_of_peers(asker) };
+        let pay = || {
+            if asker.forum.is_some() {
+                return self.limits.read(asker);
+            }
+            // Without a forum, each site is tried for a resumed session.
+            self.limits.read_of_peers(asker)?;
+            self.charge_site_search(asker.client.address)
+        };
         self.accounts.is_user(asker, user, pay, deadline).await
     }
 

@@ -74,6 +74,12 @@ impl HubGateway {
                 Some(Action::LeaveAddress(_) | Action::SetReplyTo(_)) => {
                     self.accounts.spend_mail(visitor.from)?
                 }
+                // A browser without a session of its own may have resumed one in any site.
+                Some(Action::ExportData(_) | Action::EraseSelf(_))
+                    if self.log.read(|state| state.session(&visitor.session_id).is_none()) =>
+                {
+                    self.charge_site_search(visitor.from)?
+                }
                 _ => {}
             }
         }

@@ -10,6 +10,9 @@ use serde_json::{Value, json};
 
 use crate::{access::texts, desks::create_desk};
 
+/// With 20 sites each, these owners have so many that a search of all sites costs two reads.
+const SITE_OWNERS: u16 = 4;
+
 async fn standing(person: &Person, forum: &str) -> Result<Value> {
     Ok(person.get("session", &[("passcode", forum)]).await?.json())
 }
@@ -142,6 +145,39 @@ async fn a_stream_ends_when_its_session_loses_its_user() -> Result<()> {
     ben.write("lobby", "Still here").await?;
     for stream in [&mut of_ben, &mut after_logout] {
         assert_eq!(stream.next(&["added"]).await?["message"]["text"], "Still here");
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_address_pays_for_each_search_of_many_sites_for_resumed_sessions() -> Result<()> {
+    let mut hub = Installation::hub()?.without("--address-reads-per-min 0");
+    hub.start("--standalone --address-reads-per-min 1")?;
+    hub.ready().await;
+    for number in 0..SITE_OWNERS {
+        let owner = Person::with_account(&hub.url, &format!("Olga{number}"), number).await?;
+        for _ in 0..20 {
+            owner.act("", "", json!({"create": {"name": "Tea"}})).await?;
+        }
+    }
+
+    let site_action = |name: &str| json!({"action": {name: {}}}).to_string();
+    let searches = [
+        ("POST logout", &[][..], String::new()),
+        ("POST site", &[], site_action("export_data")),
+        ("POST site", &[], site_action("erase_self")),
+        ("GET me", &[("loop-user", "1")], String::new()),
+    ];
+    for (number, (line, headers, body)) in (1..).zip(searches) {
+        let address = format!("192.0.2.{number}");
+        let stranger = Person::new(&hub.url, "Sam", 0)?.sending(&[("x-forwarded-for", &address)])?;
+        assert_ne!(stranger.api_with(line, headers, body.clone()).await?.status, 429, "{line} {body}");
+
+        // A request of ordinary cost makes its address wait for at most a minute.
+        let list = stranger.api("GET messages?forum=lobby", "").await?;
+        assert_eq!(list.status, 429, "{line} {body}");
+        assert!(list.header("retry-after").parse::<u32>()? > 60, "{line} {body}: {list:?}");
+        assert_eq!(stranger.api_with(line, headers, body.clone()).await?.status, 429, "{line} {body}");
     }
     Ok(())
 }

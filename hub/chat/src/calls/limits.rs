@@ -36,6 +36,8 @@ const MESSAGE: u32 = 4;
 const OF_PEERS: u32 = 10;
 /// Fetching so many older messages from a peer costs about as much as a read.
 const ROWS_FOR_A_READ: usize = 50;
+/// Trying so many sites for a browser's resumed sessions costs about as much as a read.
+const SITES_FOR_A_READ: usize = 32;
 /// A longer page may need more than a hub keeps of a forum.
 const CHEAP_PAGE_MAX: usize = 100;
 
@@ -129,7 +131,22 @@ impl Limits {
     /// Takes the cost of older messages that were fetched for a client from its address. Nobody knows beforehand how many a request needs.
     /// So that request goes on, and the next one waits if the address has spent too much.
     pub fn charge_rows(&self, from: IpAddr, rows: usize) {
-        let tokens = u32::try_from(rows / ROWS_FOR_A_READ).unwrap_or(u32::MAX);
+        self.overdraw_reads(from, rows / ROWS_FOR_A_READ);
+    }
+
+    /// Takes the cost of trying so many sites for a browser's resumed sessions from its address. It refuses only an address that is
+    /// overdrawn already, so a logout is possible even if it costs more than a burst.
+    pub fn charge_sites(&self, from: IpAddr, sites: usize) -> Result<(), CallError> {
+        let reads = sites / SITES_FOR_A_READ;
+        if reads > 0 {
+            self.reads.take_of(0, self.reads.payers("", counted(from), None))?;
+            self.overdraw_reads(from, reads);
+        }
+        Ok(())
+    }
+
+    fn overdraw_reads(&self, from: IpAddr, reads: usize) {
+        let tokens = u32::try_from(reads).unwrap_or(u32::MAX);
         for (who, pace) in self.reads.payers("", counted(from), None) {
             self.reads.buckets.overdraw(tokens, (&who, pace));
         }
@@ -388,6 +405,20 @@ mod tests {
 
         fetch(100_000, 500);
         assert_eq!(limits.read(&ann()), Err(CallError::TooFast(21)));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_address_pays_for_many_sites_and_is_never_locked_out_by_them() {
+        let limits = Limits::new(LimitsConfig::USUAL);
+        let home = HOME.parse().unwrap();
+        let served = |sites| (0..1000).filter(|_| limits.charge_sites(home, sites).is_ok()).count();
+        assert_eq!(served(1000 * SITES_FOR_A_READ), 21, "a burst has 20,000 reads");
+        assert_eq!(served(SITES_FOR_A_READ - 1), 1000, "a few sites cost nothing, even in debt");
+
+        advance(MINUTE).await;
+        assert_eq!(served(1_000_000 * SITES_FOR_A_READ), 1);
+        advance(Duration::from_secs(20)).await;
+        assert_eq!(served(1_000_000 * SITES_FOR_A_READ), 1);
     }
 
     #[tokio::test(start_paused = true)]
