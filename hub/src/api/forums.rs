@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use loop_atomjump::Answer;
+use loop_atomjump::{Answer, options::Asked};
 use loop_hub_chat::sites::Sites;
 use loop_hub_edge::gateway::{
     AccountAction, AccountRequest, CallError, FollowedLink, Forums, Identified, LinkOutcome, MessageError,
@@ -49,7 +49,7 @@ impl Forums for HubGateway {
             let own_session = request.asker.client.session_id.clone();
             let routed = async {
                 self.limits.charge_account(&request)?;
-                if matches!(request.action, AccountAction::LogOut | AccountAction::LogOutByKey(_)) {
+                if is_login_or_logout(&request.action) {
                     self.charge_site_search(request.asker.client.address)?;
                 }
                 self.calls.route_account(&mut request, deadline).await
@@ -88,5 +88,14 @@ impl Forums for HubGateway {
 
     fn appearance(&self, name: &[u8], with_logo: bool) -> Option<v1::Appearance> {
         Sites(self.calls.clone()).appearance(name, with_logo)
+    }
+}
+
+/// Both look for the sessions that the browser has resumed, in many sites.
+fn is_login_or_logout(action: &AccountAction) -> bool {
+    match action {
+        AccountAction::LogOut | AccountAction::LogOutByKey(_) => true,
+        AccountAction::Options(Asked::Options(options), _) => !options.password.is_empty(),
+        AccountAction::Options(..) | AccountAction::Standing | AccountAction::ResetPassword(_) => false,
     }
 }

@@ -162,11 +162,13 @@ async fn an_address_pays_for_each_search_of_many_sites_for_resumed_sessions() ->
     }
 
     let site_action = |name: &str| json!({"action": {name: {}}}).to_string();
+    let login = json!({"email": "Olga0@example.org", "password": PASSWORD}).to_string();
     let searches = [
-        ("POST logout", &[][..], String::new()),
+        ("POST login", &[][..], login),
+        ("POST logout", &[], String::new()),
         ("POST site", &[], site_action("export_data")),
         ("POST site", &[], site_action("erase_self")),
-        ("GET me", &[("loop-user", "1")], String::new()),
+        ("POST images", &[("loop-user", "1")], String::new()),
     ];
     for (number, (line, headers, body)) in (1..).zip(searches) {
         let address = format!("192.0.2.{number}");
