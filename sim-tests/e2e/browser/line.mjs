@@ -79,6 +79,12 @@ export class Line {
       return;
     }
 
+    // The browser may have left meanwhile. An endless answer, such as a stream of events, would then keep this process alive.
+    if (response.destroyed) {
+      answer.destroy();
+      return;
+    }
+
     // A browser would repeat a request by itself if it failed on a connection that was used before.
     response.writeHead(answer.statusCode, { ...answer.headers, connection: 'close' }).flushHeaders();
     pipeline(answer, response, () => {});
