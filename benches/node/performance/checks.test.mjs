@@ -62,7 +62,7 @@ test('a peak above the memory budget fails the run, in a step or in a task', () 
 });
 
 test('pages have a place for their figures, and get no missing one', () => {
-  for (const page of ['README.md', 'docs/operators/install.md']) assert.match(withGenerated(page, 'a new figure'), /a new figure/);
+  assert.match(withGenerated('README.md', 'a new figure'), /a new figure/);
   assert.throws(() => render('{{rate}}', {}), /no value/);
   assert.throws(() => render('{{rate}}', { rate: 'NaN' }), /no value/);
 });

@@ -38,7 +38,6 @@ export function writePages(root, results, reports) {
 
   const files = {
     'README.md': withGenerated('README.md', rendered('readme')),
-    'docs/operators/install.md': withGenerated('docs/operators/install.md', rendered('install')),
     'docs/performance.md': rendered('performance'),
     'docs/images/growth.svg': plotGrowth(results),
     'benches/node/performance/results.json': `${JSON.stringify(results)}\n`,

@@ -134,14 +134,13 @@ export function reportGrowth({ growth: { steps, tasks }, size }) {
   const peakMib = highestPeakMib({ steps, tasks });
 
   const growthRows = [early, late].map((step) => [step.messages, step.rate, step.peakMib, step.diskMib, step.slowed].map(rounded));
-  const sizingRows = [early, late].map((step) => [step.messages, step.messages / 10, step.peakMib, step.diskMib].map(rounded));
   const taskRows = Object.entries(tasks).map(([name, task]) => [name, rounded(task.ms / 1000), rounded(task.peakMib)]);
   return {
     tables: {
       growth: table(['messages', 'posts a second', 'peak memory, MiB', 'disk, MiB', 'requests told to wait'], growthRows),
       tasks: table(['task', 'seconds', 'peak memory, MiB'], taskRows),
     },
-    figures: { peakMib: rounded(peakMib), sizing: table(['messages', 'visitors', 'peak memory, MiB', 'disk, MiB'], sizingRows) },
+    figures: { peakMib: rounded(peakMib) },
     targets: [
       target('peak memory in MiB', peakMib, '≤', size.budgetMib),
       target('posts at the end ÷ at a tenth of the messages', late.rate / early.rate, '≥', 0.9),
